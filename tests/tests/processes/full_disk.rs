@@ -353,12 +353,9 @@ fn a_full_folder_of_format_1_says_what_must_be_freed_and_stays_as_it_is() {
     ballast.set_len(ballast.metadata().unwrap().len() - (mib.expect(&said) << 20)).unwrap();
     node.spawn(&[]);
     node.wait_ready();
-    // The start sweeps the folder's expired keys. A deletion that comes just behind it frees nothing, and so is refused.
-    // The next test shows that known fault in every run. Once it is mended, only `OK` is right here.
-    let first = node.client().ask(&["FLUSHALL"]).unwrap();
-    assert!(first == Reply::ok() || first.error().contains("no space"), "{first:?}");
-    assert_eq!(node.client().ask(&["DBSIZE"]).unwrap(), Reply::Integer(0), "{first:?}");
+    // The start sweeps the folder's expired keys, so a deletion that comes just behind it frees nothing.
     assert_eq!(node.client().ask(&["FLUSHALL"]).unwrap(), Reply::ok());
+    assert_eq!(node.client().ask(&["DBSIZE"]).unwrap(), Reply::Integer(0));
 }
 
 /// A pop of an empty queue makes a step that frees nothing. That step must not hold up the deletions.
@@ -373,6 +370,9 @@ fn flushall_empties_full_disks_while_workers_poll_empty_queues() {
             assert_eq!(set.unwrap(), Reply::ok());
         }
     }
+    // This database is flushed as a span.
+    let many = "for key = 1, 10000 do redis.call('set', key, 1) end return 1";
+    assert_eq!(client_of(&cluster[0], "3").ask(&["EVAL", many, "0"]).unwrap(), Reply::Integer(1));
     cluster.wait_agreed(PATIENCE);
     for node in &mut cluster.nodes {
         assert!(node.terminate().0.success());
@@ -382,6 +382,9 @@ fn flushall_empties_full_disks_while_workers_poll_empty_queues() {
     cluster.wait_whole();
     let mut client = cluster[0].client();
     let refused = client.ask(&["SET", "new", "x"]).unwrap();
+    assert!(refused.error().contains("no space left"), "{refused:?}");
+    // This one adds nothing and frees nothing. Its step must be given up.
+    let refused = client_of(&cluster[0], "3").ask(&["EXPIRE", "1", "999"]).unwrap();
     assert!(refused.error().contains("no space left"), "{refused:?}");
 
     for database in DATABASES {
@@ -398,6 +401,7 @@ fn flushall_empties_full_disks_while_workers_poll_empty_queues() {
     for database in DATABASES {
         assert_eq!(client_of(&cluster[2], database).ask(&["DBSIZE"]).unwrap(), Reply::Integer(0));
     }
+    wait_for_room(&cluster[0], "3");
 }
 
 #[test]

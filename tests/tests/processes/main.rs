@@ -64,6 +64,7 @@ mod backup;
 mod collection_tools;
 mod command_line;
 mod field_expiry;
+mod flush;
 mod following;
 mod from_redis;
 mod import;

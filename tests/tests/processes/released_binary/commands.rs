@@ -15,6 +15,7 @@ const TRIALS: &[fn(&Trial<'_>)] = &[
     a_changed_limit_holds_at_all,
     random_eviction_waits_for_the_gate,
     pipelined_reads_are_answered,
+    a_flush_is_a_step_behind_the_gate,
 ];
 
 struct Trial<'a> {
@@ -100,4 +101,29 @@ fn a_script_changes_all(Trial { nodes, through, name }: &Trial<'_>) {
     for node in *nodes {
         assert_eq!(ask(node, &["HGET", name, "runs"]), Reply::bulk("1"), "through {}", node.name);
     }
+}
+
+/// In a database of `--mode redis` that has no load. Any node goes on from the cursor of any other.
+fn a_flush_is_a_step_behind_the_gate(Trial { nodes, through, .. }: &Trial<'_>) {
+    if !ask(through, &["INFO", "server"]).text().unwrap().contains("redis_mode:standalone") {
+        return;
+    }
+    let ask = |node: &Node, command: &[&str]| connect(node.listen, 7).unwrap().ask(command).unwrap();
+    let is_open = nodes.iter().all(is_upgraded);
+    ask(through, &["EVAL", "for key = 1, 30 do redis.call('SET', key, 1) end", "0"]);
+    assert_eq!(ask(through, &["DBSIZE"]), Reply::Integer(30));
+    assert_eq!(ask(through, &["KEYS", "*"]).items().len(), 30);
+    assert!(matches!(ask(through, &["RANDOMKEY"]), Reply::Bulk(_)));
+    for scan in [&["SCAN", "0"][..], &["EVAL", "return redis.call('SCAN', 0)", "0"]] {
+        let cursor = ask(through, scan).items()[0].text().unwrap();
+        assert_eq!(cursor.parse::<u32>().is_ok(), is_open, "{cursor}");
+        for node in *nodes {
+            assert_eq!(ask(node, &["SCAN", &cursor, "COUNT", "99"]).items()[1].items().len(), 20);
+        }
+    }
+    let flushed = ask(through, &["EVAL", "redis.call('FLUSHDB') return redis.call('SET', 1, 1)", "0"]);
+    assert_eq!(flushed.error().contains("not allowed from script"), !is_open, "{flushed:?}");
+    assert_eq!(ask(through, &["DBSIZE"]), Reply::Integer(if is_open { 1 } else { 30 }));
+    assert_eq!(ask(through, &["FLUSHDB"]), Reply::ok());
+    nodes.iter().for_each(|node| assert_eq!(ask(node, &["KEYS", "*"]), Reply::Array(Vec::new())));
 }
