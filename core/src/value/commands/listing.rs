@@ -85,8 +85,7 @@ impl Query<'_> {
         let (mut rest, mut found) = (Span::new(&key_head(from), BEHIND_KEYS), Vec::new());
         let (mut last, mut seen, mut read_count, mut bytes) = (from, 0, 0, 0);
         let mut limit = self.count.min(PAGE_COUNT_MAX.into()) as u32;
-        // Behind the last key there may be any number of deleted ones.
-        while !rest.is_empty() && seen < draft.latest().totals.keys {
+        while !rest.is_empty() {
             let next = key_in(&rest.from).map(|(hash, _)| hash).filter(|hash| *hash != last);
             if next.is_some() && read_count >= self.read_count {
                 return Ok((found, next));
