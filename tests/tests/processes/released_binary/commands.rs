@@ -5,6 +5,7 @@
 
 use super::writers::{STRONG, connect};
 use crate::backup::{done, refused};
+use crate::journals::{converse, shown};
 use kvorum_tests::node::{Node, PATIENCE, binary};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
@@ -16,6 +17,9 @@ const TRIALS: &[fn(&Trial<'_>)] = &[
     random_eviction_waits_for_the_gate,
     pipelined_reads_are_answered,
     a_flush_is_a_step_behind_the_gate,
+    scripts_select_behind_the_gate,
+    any_owner_runs_harmless_commands,
+    all_see_a_backlog_delivered_and_dropped,
 ];
 
 struct Trial<'a> {
@@ -76,6 +80,17 @@ fn a_changed_limit_holds_at_all(Trial { nodes, through, name }: &Trial<'_>) {
     }
 }
 
+fn scripts_select_behind_the_gate(Trial { nodes, through, name }: &Trial<'_>) {
+    for words in [format!("'SELECT', {STRONG}"), "'INFO', 'server'".into()] {
+        let reply = ask(through, &["EVAL", &format!("redis.call({words}) return 1"), "1", name]);
+        if nodes.iter().all(is_upgraded) {
+            assert_eq!(reply, Reply::Integer(1));
+        } else {
+            assert!(reply.error().contains("not allowed from script"), "{reply:?}");
+        }
+    }
+}
+
 fn random_eviction_waits_for_the_gate(Trial { nodes, through, .. }: &Trial<'_>) {
     let url = through.url();
     let alter = |policy| ["keyspace", "alter", "1", "--evict", policy, "--admin", &url];
@@ -93,6 +108,45 @@ fn wait_listed(node: &Node, limit: &str, is_set: bool) {
         let listed = done(&["keyspace", "list", "--admin", &node.url()]);
         if listed.contains(limit) == is_set { Ok(()) } else { Err(listed) }
     });
+}
+
+/// The script is so long that the owner compiles it.
+fn any_owner_runs_harmless_commands(Trial { through, name, .. }: &Trial<'_>) {
+    if !is_upgraded(through) {
+        return;
+    }
+    let text = format!("return(7)--{}", name.repeat(10_000));
+    let hash = shown(&ask(through, &["EVAL", "return redis.sha1hex(ARGV[1])", "0", &text]));
+    let lines = format!(
+        "MULTI => OK
+         SCRIPT LOAD {text} => QUEUED
+         EVALSHA {hash} 1 {name} => QUEUED
+         SELECT {STRONG} => QUEUED
+         EXEC => [{hash} 7 OK]"
+    );
+    converse(&mut connect(through.listen, STRONG).unwrap(), &lines);
+}
+
+/// Already before the gate, this build adds a call to that `MULTI`, and removes the index as a span.
+fn all_see_a_backlog_delivered_and_dropped(Trial { nodes, through, name }: &Trial<'_>) {
+    let (key, client) = (format!("{name}-stream"), &mut connect(through.listen, STRONG).unwrap());
+    let lines = format!(
+        "EVAL for~id=1,1200~do~redis.call('XADD',KEYS[1],id,'f','v')~end 1 {key} => nil
+         XGROUP CREATE {key} g 0 => OK
+         MULTI => OK
+         XREADGROUP GROUP g bob COUNT 1 STREAMS {key} > => QUEUED
+         EXEC => [[[{key} [[1-0 [f v]]]]]]"
+    );
+    converse(client, &lines);
+    assert_eq!(ask(through, &["XREADGROUP", "GROUP", "g", "ann", "STREAMS", &key, ">"]).error(), "");
+    converse(
+        client,
+        &format!("XGROUP DELCONSUMER {key} g ann => 1199\nXGROUP CREATECONSUMER {key} g ann => 1"),
+    );
+    for node in *nodes {
+        assert_eq!(shown(&ask(node, &["XPENDING", &key, "g"])), "[1 1-0 1-0 [[bob 1]]]");
+        assert_eq!(shown(&ask(node, &["XPENDING", &key, "g", "-", "+", "9", "ann"])), "[]");
+    }
 }
 
 fn a_script_changes_all(Trial { nodes, through, name }: &Trial<'_>) {
