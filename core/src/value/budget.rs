@@ -12,11 +12,26 @@ const UNITS_IN_MICRO: u64 = 10;
 const LOOK_EVERY: u64 = 1_000;
 /// The least time that [`Budget::allow_overtime`] adds.
 const OVERTIME_MIN: Micros = Micros::from_secs(1);
+/// A request waits for six times its budget, and for at least twice this. The second half of that wait is
+/// left for deciding the step.
+const ELAPSED_LIMIT_MIN: Micros = Micros::from_secs(15);
+
+/// When a command that can end early takes up no new work.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Cutoff {
+    time: Micros,
+    elapsed: Micros,
+}
 
 /// Tells how long work has taken.
 pub trait Meter {
     /// The time so far.
     fn time(&mut self) -> Micros;
+
+    /// The time so far, with all waits for the disk and the processor.
+    fn elapsed(&mut self) -> Micros {
+        self.time()
+    }
 }
 
 /// See the module.
@@ -63,10 +78,16 @@ impl<'a> Budget<'a> {
 
     /// Moves the end of a last attempt back, and returns the former end. The command takes up no new work
     /// after that, and needs the added time to save what it has done.
-    pub(super) fn allow_overtime(&mut self) -> Option<Micros> {
+    pub(super) fn allow_overtime(&mut self) -> Option<Cutoff> {
         let ends_at = self.is_last_attempt.then_some(self.ends_at)?;
-        self.ends_at = ends_at + self.left().max(OVERTIME_MIN);
-        Some(ends_at)
+        let left = self.left();
+        self.ends_at = ends_at + left.max(OVERTIME_MIN);
+        Some(Cutoff { time: ends_at, elapsed: Micros(3 * left.0).max(ELAPSED_LIMIT_MIN) })
+    }
+
+    /// On a slow disk or a busy machine, a request would time out long before its CPU time is used up.
+    pub(super) fn has_reached(&mut self, cutoff: Cutoff) -> bool {
+        self.time() >= cutoff.time || self.meter.as_mut().is_some_and(|it| it.elapsed() >= cutoff.elapsed)
     }
 
     /// Counts work. Large work is charged before it is done, and refused if the time that is left would not do.
@@ -84,5 +105,37 @@ impl<'a> Budget<'a> {
         }
         self.look_at = self.units.saturating_add(LOOK_EVERY);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Uses no CPU time, and waits a second between two looks.
+    struct Waiting(u64);
+
+    impl Meter for Waiting {
+        fn time(&mut self) -> Micros {
+            Micros(0)
+        }
+
+        fn elapsed(&mut self) -> Micros {
+            self.0 += 1;
+            Micros::from_secs(self.0)
+        }
+    }
+
+    #[test]
+    fn work_that_only_waits_is_cut_off_after_half_the_wait_of_its_request() {
+        for (budget_secs, cutoff_secs) in [(1, 15), (20, 60)] {
+            let mut meter = Waiting(0);
+            let mut budget = Budget::new(Some(&mut meter));
+            budget.end_at(Micros::from_secs(budget_secs));
+            assert!(budget.allow_overtime().is_none());
+            budget.is_last_attempt = true;
+            let cutoff = budget.allow_overtime().unwrap();
+            assert_eq!((1..100).find(|_| budget.has_reached(cutoff)), Some(cutoff_secs));
+        }
     }
 }

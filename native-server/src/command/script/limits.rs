@@ -34,6 +34,7 @@ fn cpu_time() -> Duration {
 /// The CPU time of the calling thread since it was made.
 pub struct CpuMeter {
     began: Duration,
+    began_at: Instant,
     /// The last reading of the CPU clock, and when that was. For a millisecond after it, the monotonic clock stands in.
     reading: (Duration, Instant),
 }
@@ -41,7 +42,8 @@ pub struct CpuMeter {
 impl CpuMeter {
     /// One that shows zero.
     pub fn start() -> CpuMeter {
-        CpuMeter { began: cpu_time(), reading: (Duration::ZERO, Instant::now()) }
+        let (began, began_at) = (cpu_time(), Instant::now());
+        CpuMeter { began, began_at, reading: (Duration::ZERO, began_at) }
     }
 }
 
@@ -52,6 +54,10 @@ impl Meter for CpuMeter {
             (self.reading, passed) = ((cpu_time() - self.began, Instant::now()), Duration::ZERO);
         }
         Micros((self.reading.0 + passed).as_micros() as u64)
+    }
+
+    fn elapsed(&mut self) -> Micros {
+        Micros(self.began_at.elapsed().as_micros() as u64)
     }
 }
 

@@ -12,6 +12,8 @@ use bytes::Bytes;
 
 /// `XAUTOCLAIM` looks at so many pending entries for each that it may claim.
 const ATTEMPTS_FOR_EACH: u64 = 10;
+/// After so many new entries, one scan tells whether any later one is pending. That saves a lookup for each.
+const LOOKED_UP_COUNT: u64 = 128;
 
 fn new_entries(stream: &Stream<'_>, group: &Group) -> Span {
     group.last_id.checked_add(1).map_or_else(Span::default, |first| stream.span(first, Id::MAX))
@@ -132,6 +134,8 @@ fn deliver(
 ) -> Done<u64> {
     let (counters, delivered_ms) = (Counters::of(stream, run.draft)?, run.draft.now_ms());
     let (mut walk, mut found) = (stream.0.walk(new_entries(stream, group), false, count), 0);
+    // A new entry may be pending already if the group was set back.
+    let mut may_be_pending = group.pending_count > 0;
     while let Some((key, entry)) = walk.next(run.draft)? {
         let id = id_in(&key);
         if found > 0 && portion.ends_before(run, entry_weight(id, &entry)) {
@@ -140,8 +144,10 @@ fn deliver(
         counters.advance(group, id);
         answer_entry(&mut run.out, id, Some(&entry))?;
         if let Some(consumer) = consumer.cloned() {
-            // It may be pending already if the group was set back.
-            let old = group.find_pending(stream, run.draft, id)?;
+            if may_be_pending && found == LOOKED_UP_COUNT {
+                may_be_pending = group.walk(stream, None, (id, Id::MAX), false, 1).next(run.draft)?.is_some();
+            }
+            let old = if may_be_pending { group.find_pending(stream, run.draft, id)? } else { None };
             let new = Pending { id, consumer, delivered_ms, delivery_count: 1 };
             group.replace_pending(stream, run.draft, old.as_ref(), Some(&new))?;
         }

@@ -6,7 +6,7 @@
 //! thread are no such limits: they stop the command, and it runs again with more.
 
 use super::Id;
-use crate::base::Micros;
+use crate::value::budget::Cutoff;
 use crate::value::commands::collection::unpack;
 use crate::value::commands::response::ITEM_WEIGHT;
 use crate::value::commands::run::Run;
@@ -37,7 +37,7 @@ pub(super) fn entry_weight(id: Id, entry: &[u8]) -> u64 {
 pub(super) struct Portion {
     may_end: bool,
     /// When the command's time is over, unless it can run again with more.
-    ends_at: Option<Micros>,
+    cutoff: Option<Cutoff>,
     /// Room in the answer that is held back for the first entries of later streams.
     pub reserved_weight: u64,
     /// Room in the step that is held back for streams that are not saved yet.
@@ -46,8 +46,8 @@ pub(super) struct Portion {
 
 impl Portion {
     pub fn begin(draft: &mut Draft<'_>) -> Portion {
-        let ends_at = if draft.is_lone_call { draft.budget.allow_overtime() } else { None };
-        Portion { may_end: draft.is_lone_call, ends_at, ..Portion::default() }
+        let cutoff = if draft.is_lone_call { draft.budget.allow_overtime() } else { None };
+        Portion { may_end: draft.is_lone_call, cutoff, ..Portion::default() }
     }
 
     /// Whether a stream with new entries is left to the next command. That happens only if the first entries
@@ -63,7 +63,7 @@ impl Portion {
         self.may_end
             && (run.out.weight() + weight + self.reserved_weight > u64::from(ANSWER_BYTES_MAX)
                 || step_bytes > run.draft.step_bytes_max
-                || self.ends_at.is_some_and(|ends_at| run.draft.budget.time() >= ends_at))
+                || self.cutoff.is_some_and(|cutoff| run.draft.budget.has_reached(cutoff)))
     }
 }
 

@@ -117,6 +117,15 @@ fn a_consumer_goes_from_among_others_with_one_change_for_each_entry() {
 }
 
 #[test]
+fn a_long_read_of_a_group_that_was_set_back_takes_its_pending_entries_over() {
+    let mut partition = with_pending(300);
+    partition.run("xgroup|setid setid k g 0");
+    partition.run("xreadgroup group g cy streams k >");
+    assert_eq!(partition.shown("xpending k g"), "302 1-1 302-1 cy 302");
+    partition.check("set back");
+}
+
+#[test]
 fn idle_times_decide_claims_and_a_vain_read_seldom_writes() {
     let mut partition = with_pending(1);
     partition.run("xreadgroup group g bob noack streams k >");
