@@ -163,7 +163,7 @@ fn the_commands_that_wait_behind_a_batch_run_although_the_connection_was_reset_o
 
 #[test]
 fn a_lease_that_a_long_script_renews_is_never_read_as_expired_on_one_node() {
-    let cluster = Cluster::lone(&FLAGS);
+    let cluster = Cluster::start(1, &FLAGS);
     let (mut holder, mut reader) = (cluster[0].client(), cluster[0].client());
     let script =
         "local renewed = redis.call('pexpire', KEYS[1], 600000) for i = 1, 5e7 do end return renewed";

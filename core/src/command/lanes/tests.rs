@@ -1,3 +1,5 @@
+//! Which commands travel together, and what becomes of a batch that ends early.
+
 use super::*;
 use crate::base::KeyspaceId;
 use crate::command::{Caller, Multi, OwnedArgs, Protocol, Queued, Replies, Route, route};

@@ -14,7 +14,7 @@ fn call(line: &str) -> Op {
 /// Returns the reply, and how many milliseconds it took. A message takes one.
 fn ask(world: &mut World, at: u16, op: Op) -> (Reply, u64) {
     let request = world.ask(at, 0, op);
-    for time_ms in 0..PATIENCE.as_millis() {
+    for time_ms in 1..PATIENCE.as_millis() {
         world.run(1);
         if let Some(reply) = world.reply(request).cloned() {
             world.run(10);
