@@ -123,6 +123,8 @@ pub enum Stop {
     Skipped,
     /// It would take its keyspace above its size, and too little can be evicted.
     KeyspaceFull,
+    /// It is a read whose answer was lost, and was too large to be stored with its step. Since protocol 6.
+    AnswerLost,
 }
 
 /// What time it is, in Unix milliseconds.

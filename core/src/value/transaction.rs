@@ -188,7 +188,7 @@ impl Transaction {
 }
 
 /// The reasons that need no number, by their byte on the wire less [`FIRST_STOP`]: add, never change.
-const STOPS: [Stop; 13] = [
+const STOPS: [Stop; 14] = [
     Stop::NoTime,
     Stop::TooLarge,
     Stop::DiskFull,
@@ -202,6 +202,7 @@ const STOPS: [Stop; 13] = [
     Stop::TooLargeForDisk,
     Stop::Skipped,
     Stop::KeyspaceFull,
+    Stop::AnswerLost,
 ];
 const FIRST_STOP: u8 = 4;
 

@@ -176,6 +176,33 @@ pub(super) struct Maker {
     began_at: Option<Micros>,
 }
 
+/// Chooses the reads of a request whose answers the step does not store. A read cannot run again once a later
+/// write of its batch is done, so it fails if its answer is lost. But storing large answers would write every
+/// value that a pipeline reads to all disks.
+#[derive(Default)]
+struct ReadsInBatches {
+    stored_bytes: u64,
+    left_out: Vec<usize>,
+}
+
+impl ReadsInBatches {
+    /// Returns whether the answer to that transaction is left out.
+    fn leave_out(&mut self, ask: &Ask, at: usize, answers: &Answers) -> bool {
+        let is_in_batch = ask.transactions[at..].iter().take(2).any(|it| it.batch_bytes_max > 0);
+        let verdict = &answers.verdicts[at];
+        if !is_in_batch || ask.transactions[at].may_write() || !matches!(verdict, Verdict::Done(_)) {
+            return false;
+        }
+        let fits = self.stored_bytes + verdict.message_bytes() <= FREE_ANSWER_BYTES;
+        if fits {
+            self.stored_bytes += verdict.message_bytes();
+        } else {
+            self.left_out.push(at);
+        }
+        !fits
+    }
+}
+
 /// What a [`Maker`] has made.
 #[derive(Debug, Clone)]
 pub(super) struct Outcome {
@@ -265,7 +292,7 @@ impl Maker {
         let mut answers = Answers { time_ms: draft.now_ms(), verdicts: Vec::new(), full: Vec::new() };
         // The verdicts up to the last change are stored. If the others are lost, their transactions are asked again.
         let (mut stored_count, mut unstored_bytes) = (0, 0);
-        let mut batch_bytes = 0;
+        let (mut batch_bytes, mut reads) = (0, ReadsInBatches::default());
         for (number, transaction) in (0..).zip(ask.transactions.iter()) {
             let has_ended = || {
                 answers.verdicts.last().is_some_and(Verdict::ends_batch)
@@ -298,6 +325,8 @@ impl Maker {
                 (self.answer_bytes + bytes, self.transaction_count + 1);
             (stored_count, unstored_bytes) = if has_changed && is_done {
                 (answers.verdicts.len(), 0)
+            } else if self.setting.allows_protocol_6 && reads.leave_out(ask, number as usize, &answers) {
+                (stored_count, unstored_bytes)
             } else {
                 (stored_count, unstored_bytes + bytes)
             };
@@ -313,7 +342,8 @@ impl Maker {
             && !self.sabotage.is(Bug::RequestNotRemembered)
         {
             remember(&mut self.summary, ask, self.wall_ms);
-            let stored = if stored_count == answers.verdicts.len() {
+            reads.left_out.iter().for_each(|at| answers.verdicts[*at] = Verdict::Stopped(Stop::AnswerLost));
+            let stored = if stored_count == answers.verdicts.len() && reads.left_out.is_empty() {
                 bytes.clone()
             } else {
                 answers.first_to_bytes(stored_count)

@@ -635,7 +635,8 @@ fn refusal_of(cx: &Context, id: JournalId, stop: Stop, full: &[MemberId]) -> Ref
         Stop::UnknownCommand => Refusal::TryAgain(
             "an owner of the key does not know this command; finish the upgrade of the cluster",
         ),
-        Stop::DiskFull => cx.disk_full(full),
+        Stop::AnswerLost => Refusal::TryAgain("the answer to this read was lost between two nodes"),
+Stop::DiskFull => cx.disk_full(full),
         Stop::TooLargeForDisk => Refusal::Storage(alloc::format!(
             "no space left on the disk of {} for so large a change and its answer; pop or remove less at a time, or use DEL or LTRIM",
             cx.names_of(full)

@@ -3,6 +3,7 @@
 use super::world::{PATIENCE, World};
 use crate::base::Micros;
 use crate::data::{Op, Refusal, Reply};
+use crate::message::{DataMessage, JournalWord as Word};
 use crate::value::{Call, Item, Response};
 use alloc::vec::Vec;
 
@@ -83,4 +84,31 @@ fn a_read_that_has_waited_behind_others_is_answered_also_if_it_needs_a_step() {
         "{reply:?}"
     );
     assert!((0..3).map(|member| world.context(member).counters.steps).sum::<u64>() > steps_before);
+}
+
+#[test]
+fn large_reads_between_writes_share_a_step_and_only_they_fail_if_its_answer_is_lost() {
+    let mut world = World::strong(4, 3);
+    world.set_protocol(6);
+    let at = world.place("k").1[1];
+    ask(&mut world, at, call("setrange k 99999 x"));
+    let batch =
+        || Op::batch(["strlen k", "get k", "incr {k}n"].repeat(3).into_iter().map(call), 1 << 20).unwrap();
+    let (Reply::Batch(replies), _) = ask(&mut world, at, batch()) else { panic!("it is refused") };
+    assert_eq!((replies.iter().filter_map(Reply::response).count(), step_count(&mut world)), (9, 2));
+
+    world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(it) if matches!(it.word, Word::Answer { .. } | Word::Piece { .. }));
+    let request = world.ask(at, 0, batch());
+    world.run(10);
+    let proposer = world.place("k").1[0];
+    world.set_up(proposer, false);
+    world.holds_back = |_| false;
+    world.run(PATIENCE.as_millis());
+    let Some(Reply::Batch(replies)) = world.reply(request) else { panic!("{:?}", world.reply(request)) };
+    assert_eq!(replies.len(), 9);
+    for (count, three) in (4..).zip(replies.chunks(3)) {
+        assert_eq!(three[0].response(), Some(&Response::Integer(100_000)));
+        assert!(matches!(three[1], Reply::Refused(Refusal::TryAgain(_))));
+        assert_eq!(three[2].response(), Some(&Response::Integer(count)));
+    }
 }
