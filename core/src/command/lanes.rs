@@ -292,6 +292,14 @@ impl Lanes {
         self.busy.is_empty() || (!self.has_barrier && !is_barrier && self.busy.len() < window)
     }
 
+    /// Lets the next command start alone if it is a request that reads, because no batch would have room
+    /// for its answer.
+    pub fn isolate_next_read(&mut self) {
+        if let Some(next) = self.waiting.front_mut() {
+            next.is_alone |= next.task().is_none() && !next.may_write();
+        }
+    }
+
     /// Takes the commands up to the first one that has to wait, so that at most `window` lanes are in flight.
     /// Each batch has to go to [`Lanes::start`].
     pub fn take_due(&mut self, window: usize) -> Vec<Batch> {

@@ -31,6 +31,11 @@ impl ReadSize {
     /// Of a client that has not read yet.
     pub const UNKNOWN: ReadSize = ReadSize(usize::MAX);
 
+    /// Returns the size, or 0 if it is unknown.
+    pub fn bytes(self) -> usize {
+        if self == ReadSize::UNKNOWN { 0 } else { self.0 }
+    }
+
     /// Whether its reads take turns.
     #[inline]
     pub fn may_be_large(self) -> bool {

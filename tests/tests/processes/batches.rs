@@ -25,6 +25,8 @@ fn scripts_transactions_reads_and_messages_share_syncs() {
         ("1", "MSET {t}a # {t}b #;MGET {t}a {t}b"),
         ("1", "SET one #;GET one"),
         ("1", "INCR n#;PTTL n#"),
+        ("1", "SELECT 1;CLIENT REPLY ON;INCR one"),
+        ("1", "SETRANGE big 70000 #;GET big"),
         ("1", "SET one #;PUBLISH news #"),
         ("0", "SET k# v;GET k#"),
         ("0", "SET k# v;PUBLISH news #"),

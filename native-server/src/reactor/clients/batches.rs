@@ -2,7 +2,7 @@
 
 use super::requests::{publish_next, send, start_task};
 use crate::command::{is_unacknowledged, reply_bytes};
-use crate::reactor::connection::{Connection, Timing, WINDOW_BYTES};
+use crate::reactor::connection::{Connection, Timing};
 use crate::reactor::context::Context;
 use crate::reactor::ids::Waiter;
 use crate::reactor::read_turns::tells_size;
@@ -12,13 +12,18 @@ use kvorum_core::data::Reply;
 /// The batches that start together have so much room for their answers without asking the budget.
 const FREE_BYTES: usize = 128 << 10;
 /// The most that they ask for. The last answer of a batch may take as much again.
-const RESERVED_BYTES_MAX: usize = WINDOW_BYTES / 2;
+const RESERVED_BYTES_MAX: usize = 1 << 20;
 /// A shard counts an answer as up to so much larger than the client sees it.
 const HEADER_BYTES: usize = 64;
 
 /// Starts the batches that are due.
 pub fn start(cx: &mut Context<'_>, connection: &mut Connection) {
-    let window = connection.pipeline.window();
+    let (window, read_bytes) = (connection.pipeline.window(), connection.read_size.bytes());
+    if read_bytes > FREE_BYTES
+        && (read_bytes > RESERVED_BYTES_MAX / 2 || !connection.make_room(RESERVED_BYTES_MAX, false))
+    {
+        connection.pipeline.lanes.isolate_next_read();
+    }
     let due = connection.pipeline.lanes.take_due(window);
     let room = room_for_each(connection, due.iter().map(Batch::count).filter(|count| *count > 1).sum());
     for batch in due {

@@ -19,7 +19,7 @@ use crate::reactor::stats::{Family, Stats};
 use crate::reactor::work_list::WorkList;
 use crate::resp::{Args, Limits, Replies, Step};
 use kvorum_core::base::{Micros, hash_key};
-use kvorum_core::command::{Scope, Work};
+use kvorum_core::command::{Scope, Work, is};
 use kvorum_core::data::Op;
 use kvorum_core::value;
 use std::io::ErrorKind;
@@ -349,19 +349,20 @@ fn throttle(cx: &mut Context<'_>, connection: &mut Connection, op: &Op) {
 fn waits_for_earlier(connection: &Connection, args: Args<'_>) -> bool {
     let has_queued = || connection.pipeline.has_queued() || connection.pipeline.has_unstarted();
     !matches!(args.get(0), b"GET" | b"get" | b"SET" | b"set")
-        && (is_wait(args) || (has_queued() && !may_be_planned_early(args)))
+        && (is_wait(args) || (has_queued() && !may_be_planned_early(args, &connection.session)))
 }
 
 /// Whether a command does nothing while it is planned that a queued one could notice, and shows nothing of one.
 #[inline(never)]
-fn may_be_planned_early(args: Args<'_>) -> bool {
+fn may_be_planned_early(args: Args<'_>, session: &Session) -> bool {
     use Verb::*;
-    find(args.get(0)).is_some_and(|spec| {
-        matches!(
-            spec.verb,
-            Data | Multi | Exec | Discard | Watch | Unwatch | Publish | SPublish | Ping | Echo
-        ) || matches!(spec.verb, Eval | EvalSha | EvalRo | EvalShaRo | Object | XGroup | XInfo)
-            || matches!(spec.verb, Keys | DbSize | RandomKey | FlushDb)
+    find(args.get(0)).is_some_and(|spec| match spec.verb {
+        Data | Object | XGroup | XInfo | Keys | DbSize | RandomKey | FlushDb => true,
+        Multi | Exec | Discard | Watch | Unwatch | Eval | EvalSha | EvalRo | EvalShaRo => true,
+        Publish | SPublish | Ping | Echo | Asking => true,
+        Select => value::integer(args.get(1)) == Some(session.keyspace.0.into()),
+        Client => is(args.get(1), "caching") || is(args.get(1), "reply"),
+        _ => false,
     })
 }
 
