@@ -43,11 +43,15 @@ pub fn of_node(now_us: u64) -> [String; 2] {
     answer(now_us, Duration::ZERO)
 }
 
-/// The seconds and microseconds for a script whose step began `age` ago. The last three digits come from the
-/// node's clock, because scripts also use the microseconds alone, as a seed or a name.
+/// The seconds and microseconds for a script whose step began `age` ago. The step's time is cut to
+/// milliseconds, and would lie before an answer that another node has just given. So the node's clock tells
+/// when the step began. If that clock is wrong it gives only the last three digits, which scripts also use
+/// alone, as a seed or a name.
 pub fn of_step(step_ms: u64, age: Duration) -> [String; 2] {
-    let micros = UNIX_EPOCH.elapsed().unwrap_or_default().subsec_micros() % 1_000;
-    answer(step_ms * 1_000 + u64::from(micros), age)
+    let began_us = UNIX_EPOCH.elapsed().unwrap_or_default().saturating_sub(age).as_micros() as u64;
+    let step_us = step_ms * 1_000;
+    let is_right = began_us.abs_diff(step_us) < DISTANCE_US_MAX;
+    answer(if is_right { began_us.max(step_us) } else { step_us + began_us % 1_000 }, age)
 }
 
 #[cfg(test)]

@@ -36,6 +36,14 @@ fn time_rises_from_call_to_call() {
 }
 
 #[test]
+fn time_does_not_go_back_between_nodes_that_share_a_clock() {
+    let cluster = Cluster::start(2, &FLAGS);
+    for node in [&cluster[0], &cluster[1]] {
+        assert_rising(&pipeline(&mut node.client(), &["TIME", TIME_SCRIPT].repeat(50)));
+    }
+}
+
+#[test]
 fn each_command_draws_its_own_random_numbers() {
     let cluster = Cluster::start(3, &FLAGS);
     let client = &mut cluster[1].client();

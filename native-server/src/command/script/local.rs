@@ -61,7 +61,7 @@ impl LocalRun {
             users: &|_| self.user.clone(),
             channels: &self.channels,
             server: &|_| self.server,
-            began: since,
+            began: Instant::now(),
         };
         let run = |draft: &mut Draft<'_>| {
             draft.keyspace = self.keyspace;
