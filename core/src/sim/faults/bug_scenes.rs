@@ -33,6 +33,21 @@ pub(super) fn options_for(bug: Bug, seed: u64) -> Options {
     options
 }
 
+/// The node that will lose its disk cannot read it from the second kill on, so the stale owner fetches no
+/// steps from it. Otherwise that owner has nearly always caught up when the other one is marked away.
+fn without_catching_up(mut script: Script) -> Script {
+    let at = script.lines.iter().filter(|line| matches!(line.action, Action::Kill(_))).nth(1).map(|it| it.at);
+    let lost = script.lines.iter().find_map(|line| match line.action {
+        Action::Wipe(node) => Some(node),
+        _ => None,
+    });
+    if let Some((at, lost)) = at.zip(lost) {
+        script.push(at, Action::Strain(Strain::HungReads(lost)));
+        script.sort();
+    }
+    script
+}
+
 pub(super) fn script_for(bug: Bug, options: &Options) -> Script {
     let with_habit = |habit| {
         let mut script = usual_script(options);
@@ -41,6 +56,7 @@ pub(super) fn script_for(bug: Bug, options: &Options) -> Script {
         script
     };
     match bug {
+        Bug::AwayWithoutJournals => without_catching_up(Hazard::Away.script(options)),
         _ if let Some((hazard, ..)) = Hazard::of(bug) => hazard.script(options),
         Bug::TornMiddleSkipped => aimed_script(options, Some(Aim::Rot)),
         Bug::PromiseNotSynced | Bug::ProposerPrefersOwn => aimed_script(options, Some(Aim::Blink)),
