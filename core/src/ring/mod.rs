@@ -1,8 +1,8 @@
 //! The hash ring: maps keys to slots, slots to partitions, and partitions to their owners.
 //!
 //! `ring` knows no values, no clocks and no sockets. A [`View`] carries liveness, but it is never judged here. Read
-//! `slot`, `topology` and `view` first; `claim` then says how partitions are shared out. `extension`, `settings`, `ancestry`,
-//! `fence` and `cluster_view` are wiring between the control plane and the shards,
+//! `slot`, `topology` and `view` first; `claim` then says how partitions are shared out. `extension`,
+//! `settings`, `ancestry`, `fence` and `cluster_view` are wiring between the control plane and the shards,
 //! and no part of the crate's stable interface.
 
 mod slot;

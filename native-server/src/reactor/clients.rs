@@ -3,9 +3,10 @@
 //! This part owns the connections and the lists of those that need attention. It puts requests for shards and events for
 //! tasks into the outbox. In the node's shared state it changes the list of clients, the counters, the slow log and the hot keys.
 //!
-//! `dispatch` reads commands and starts them, `requests` sends a single one. `batches` and `queued` start those
-//! that had to wait, on strong and on available keys. `loading` answers while the node starts, `stalls` watches clients that stop,
-//! `messages` delivers to subscribers, `invalidations` to tracking clients, and `facts` answers what commands ask about the node.
+//! `dispatch` reads commands and starts them, and `requests` sends a single one. `batches` and `queued` start
+//! those that had to wait, on strong and on available keys. `loading` answers while the node starts, `stalls`
+//! watches clients that stop, `messages` delivers to subscribers, `invalidations` to tracking clients, and
+//! `facts` answers what commands ask about the node.
 
 mod batches;
 mod dispatch;

@@ -26,7 +26,7 @@ impl Journals {
         asked: Asked,
         may_write: bool,
     ) -> Option<Asked> {
-        // Writes keep their order. The records stand still for a job, which may renew a key that seems expired.
+        // Writes keep their order. A job needs still records, and may renew a key that seems expired.
         let live = self.live.get(id);
         let has_job = live.is_some_and(|live| matches!(live.proposer.phase(), Some(Phase::Making(_))));
         let is_next = || !has_job && (!may_write || live.is_none_or(|live| live.line.is_idle()));

@@ -221,8 +221,8 @@ impl Outcome {
     }
 }
 
-/// Makes a step of the first of `requests`, which are new, and takes those out. If it `sweeps`, it first removes expired keys. `None` if the
-/// first transaction needs a job.
+/// Makes a step of the first of `requests`, which are new, and takes those out. If it `sweeps`, it first
+/// removes expired keys. `None` if the first transaction needs a job.
 pub(super) fn make_in_place(
     cx: &mut Context,
     id: JournalId,

@@ -97,7 +97,10 @@ fn large_reads_between_writes_share_a_step_and_only_they_fail_if_its_answer_is_l
     let (Reply::Batch(replies), _) = ask(&mut world, at, batch()) else { panic!("it is refused") };
     assert_eq!((replies.iter().filter_map(Reply::response).count(), step_count(&mut world)), (9, 2));
 
-    world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(it) if matches!(it.word, Word::Answer { .. } | Word::Piece { .. }));
+    world.holds_back = |sent| match &sent.message {
+        DataMessage::Journal(message) => matches!(message.word, Word::Answer { .. } | Word::Piece { .. }),
+        _ => false,
+    };
     let request = world.ask(at, 0, batch());
     world.run(10);
     let proposer = world.place("k").1[0];
