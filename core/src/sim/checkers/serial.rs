@@ -5,8 +5,8 @@
 //! of each, and goes back further and wider while it is stuck. A depth-first search would try every
 //! combination of the writes in doubt before it took back one wrong choice.
 //!
-//! To prove that there is no order it must empty all queues. That is quick up to the first few writes in
-//! doubt whose values nobody has read. A wrong answer behind many of those ends as [`Finding::GaveUp`].
+//! To prove that there is no order it must empty all queues. Each unread write with an unknown outcome
+//! widens the search. After many such writes, a wrong answer is reported as [`Finding::GaveUp`].
 
 mod model;
 
@@ -21,7 +21,7 @@ use model::{Database, describe_answer, serial_of};
 const NEVER: Micros = Micros(u64::MAX);
 /// How many entries of each queue are taken while the search advances.
 const WIDTH_MIN: usize = 4;
-/// The cost of using a write in doubt that nobody has read. It rises with the age of the write.
+/// The search pays this cost to apply an unread write with an unknown outcome. Older writes cost more.
 const DOUBT_COST: usize = 16;
 /// The size of the table that finds equal prefixes.
 const BUCKET_COUNT: usize = 1 << 14;

@@ -18,7 +18,7 @@ const PAGE_COUNT: u32 = 512;
 /// What a proposer tells a draft, so that it can choose between names and a span.
 #[derive(Debug, Clone, Copy)]
 pub struct Flushing {
-    /// Up to so many keys are deleted by name, even if nobody follows changes.
+    /// A flush of at most this many keys deletes them one by one, even if changes have no subscriber.
     pub keys_max: u32,
     /// Whether any node follows changes.
     pub is_followed: bool,
