@@ -200,7 +200,8 @@ impl Prober {
             }
             let mut helpers: Vec<MemberId> =
                 ledger.members().filter(|id| *id != target && !ledger.is_down(*id)).collect();
-            if !probe.is_indirect && !helpers.is_empty() {
+            // Without helpers this stage only repeats the direct probe, so two nodes wait as long as three.
+            if !probe.is_indirect {
                 self.random.shuffle(&mut helpers);
                 helpers.truncate(HELPER_COUNT);
                 for helper in &helpers {

@@ -141,3 +141,19 @@ fn a_third_of_a_hundred_nodes_falls_silent_and_is_down_everywhere_within_seconds
     // C8 has to see the reporters with high numbers too.
     world.expect_no_violation();
 }
+
+#[test]
+fn half_a_second_of_silence_takes_nobody_down_however_few_the_members() {
+    for count in [2, 3] {
+        for seed in 0..10 {
+            let mut world = World::formed(seed, count);
+            world.run(3_000);
+            let before = downs(&world);
+            world.pause(1);
+            world.run(500);
+            world.resume(1);
+            world.run(2_000);
+            assert_eq!(downs(&world), before, "seed {seed} of {count}");
+        }
+    }
+}
