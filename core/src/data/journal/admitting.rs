@@ -9,6 +9,7 @@ use super::proposing::{NUDGED_FOR, Phase, can_propose};
 use super::{AfterRead, Asker, Journals, proposers, say};
 use crate::base::{Bug, MemberId, Micros};
 use crate::data::context::Context;
+use crate::data::parts::IN_FLIGHT_MAX;
 use crate::data::store::JournalId;
 use crate::lsm;
 use crate::message::{Ask, Decline, JournalWord as Word, RefusedWhy};
@@ -144,7 +145,8 @@ impl Journals {
         if is_repeated(cx, id, ask).0 {
             return Ok(());
         }
-        if cx.is_disk_hung() {
+        // The reads of a request go on after it is given back, so repeated attempts add up.
+        if cx.is_disk_hung() || cx.store.read_count() >= IN_FLIGHT_MAX {
             return Err(Decline::Unable);
         }
         let other =

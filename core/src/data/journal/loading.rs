@@ -6,12 +6,13 @@
 use super::making::Setting;
 use super::records::COLD_FOR;
 use super::{AfterRead, Journals};
+use crate::base::BTreeSet;
 use crate::data::context::{Context, DiskWait};
 use crate::data::store::{JournalId, Store};
 use crate::value::{Entries, Records, Span, Stop, Transaction};
 use alloc::vec::Vec;
 use bytes::Bytes;
-use core::cell::Cell;
+use core::cell::RefCell;
 
 /// Most keys of a request that are read ahead. A request with more becomes a job, which reads the others itself.
 const LOADED_COUNT_MAX: usize = 4_096;
@@ -64,14 +65,15 @@ impl Journals {
         transactions: &[Transaction],
         after: AfterRead,
     ) -> u32 {
-        let count = Cell::new(0);
+        // A key is waited for once, however many commands name it.
+        let missed = RefCell::new(BTreeSet::new());
         let mut read = |cx: &mut Context, engine_key: Bytes| {
-            let found = cx
-                .store
-                .read(&engine_key)
-                .map_err(|miss| cx.read_later(&engine_key, miss, self.reads.add(after)));
-            count.set(count.get() + u32::from(found.is_err()));
-            found.ok().flatten()
+            cx.store.read(&engine_key).unwrap_or_else(|miss| {
+                if missed.borrow_mut().insert(engine_key.clone()) {
+                    cx.read_later(&engine_key, miss, self.reads.add(after));
+                }
+                None
+            })
         };
         let keys = transactions.iter().flat_map(|transaction| {
             let named = transaction.commands.iter().flat_map(|command| {
@@ -88,13 +90,14 @@ impl Journals {
                 wanted.iter().for_each(|element| drop(read(cx, cx.store.record_key(id, element))));
             }
         }
-        if count.get() == 0 && cx.now().mono < cx.cold_until {
+        if missed.borrow().is_empty() && cx.now().mono < cx.cold_until {
             for record_key in first_misses(cx, id, transactions) {
                 cx.cold_until = cx.now().mono + COLD_FOR;
                 read(cx, cx.store.record_key(id, &record_key));
             }
         }
-        cx.begin_waits(DiskWait::Read, count.get());
-        count.get()
+        let count = missed.borrow().len() as u32;
+        cx.begin_waits(DiskWait::Read, count);
+        count
     }
 }

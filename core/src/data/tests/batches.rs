@@ -115,3 +115,19 @@ fn large_reads_between_writes_share_a_step_and_only_they_fail_if_its_answer_is_l
         assert_eq!(three[2].response(), Some(&Response::Integer(count)));
     }
 }
+
+#[test]
+fn a_request_waits_for_a_key_on_disk_once_however_often_it_names_it() {
+    for line in ["get k", "incr k"] {
+        let mut world = World::strong(1, 1);
+        ask(&mut world, 0, call("set k 1"));
+        world.context(0).store.compact();
+        world.run(2_000);
+        world.restart_on(0, world.snapshot(0));
+        world.run(100);
+        world.stalls_reads = true;
+        world.ask(0, 0, Op::batch((0..500).map(|_| call(line)), 1 << 20).unwrap());
+        world.run(5);
+        assert_eq!(world.context(0).store.read_count(), 1, "{line}");
+    }
+}

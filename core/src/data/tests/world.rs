@@ -61,6 +61,8 @@ pub(super) struct World {
     pub patience: Micros,
     /// How long each turn has taken before its steps are made, which then take no time.
     pub turn_time: Option<Micros>,
+    /// Whether reads of single keys from the tables never end.
+    pub stalls_reads: bool,
     replies: BTreeMap<u64, Reply>,
     next_request: u64,
     protocol: u16,
@@ -116,6 +118,7 @@ impl World {
             messages_per_ms: usize::MAX,
             patience: PATIENCE,
             turn_time: None,
+            stalls_reads: false,
             replies: BTreeMap::new(),
             next_request: 0,
             protocol: EXTENSION_PROTOCOL,
@@ -275,6 +278,7 @@ impl World {
                 }
                 Output::Log { write, .. } => shard.handle(now, Input::Log(write.run(disk))),
                 Output::LogSync(sync) => shard.handle(now, Input::LogSync(sync.run(disk))),
+                Output::Work { work: Work::Read(..), .. } if self.stalls_reads => {}
                 Output::Work { id, work } => {
                     let done: WorkDone = Work::run(work, disk, cache);
                     shard.handle(now, Input::Work { id, done });
