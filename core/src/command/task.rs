@@ -439,17 +439,14 @@ impl Task {
                 None => self.refuse(refusal),
             };
         }
-        if let TaskKind::Flush(flush) = &mut self.kind
-            && flush.retries(number, &reply)
-        {
-            return;
-        }
+        let reply = match &mut self.kind {
+            TaskKind::Flush(flush) => flush.on_reply(number, reply),
+            _ => Some(reply),
+        };
         let reply = match reply {
-            Reply::Refused(refusal) => {
-                self.refuse(refusal);
-                return;
-            }
-            reply => reply,
+            None => return,
+            Some(Reply::Refused(refusal)) => return self.refuse(refusal),
+            Some(reply) => reply,
         };
         self.has_written |= matches!(reply, Reply::Written(_));
         match &mut self.kind {
@@ -510,10 +507,7 @@ impl Task {
                 }
             }
             TaskKind::Batch(_) | TaskKind::Step(_) | TaskKind::Blocking(_) => {} // Taken above.
-            TaskKind::Flush(flush) => match reply {
-                Reply::Page(page) => flush.on_page(number, page),
-                _ => self.has_written = true,
-            },
+            TaskKind::Flush(_) => self.has_written = true,
         }
     }
     /// The first refusal is the answer, but "outcome unknown" outranks "not done": parts may have been done.
@@ -653,6 +647,24 @@ mod tests {
             })
         });
         assert!(said.starts_with("-INDOUBT"), "{said}");
+    }
+
+    #[test]
+    fn a_full_disk_fails_a_flush_only_if_the_refused_key_is_still_there() {
+        for (mut listings_with_key, expected) in [(1, "+OK"), (2, "no space")] {
+            let flush = Flush::new(Vec::new(), vec![(KeyspaceId(0), Walk::new(3..4))]);
+            let said = run(Task::new(TaskKind::Flush(flush)), |op| match op {
+                Op::Scan { partition, from_hash, .. } => {
+                    assert!(partition.0 == 3 && from_hash <= 7);
+                    let key = if listings_with_key > 0 { "key" } else { "written later" };
+                    listings_with_key -= 1;
+                    let entries = vec![PageEntry { hash: 7, key: key.into(), kind: Kind::String }];
+                    Reply::Page(Page { entries, next_hash: None, looked_at: 1 })
+                }
+                _ => Reply::Refused(Refusal::DiskFull("n1".into())),
+            });
+            assert!(said.contains(expected), "{said}");
+        }
     }
 
     #[test]

@@ -353,12 +353,9 @@ fn a_full_folder_of_format_1_says_what_must_be_freed_and_stays_as_it_is() {
     ballast.set_len(ballast.metadata().unwrap().len() - (mib.expect(&said) << 20)).unwrap();
     node.spawn(&[]);
     node.wait_ready();
-    // The start sweeps the folder's expired keys. In an available keyspace a deletion that comes just behind
-    // it is a tombstone that frees nothing, and so is refused. The manual says to repeat the command.
-    let first = node.client().ask(&["FLUSHALL"]).unwrap();
-    assert!(first == Reply::ok() || first.error().contains("no space"), "{first:?}");
-    assert_eq!(node.client().ask(&["DBSIZE"]).unwrap(), Reply::Integer(0), "{first:?}");
+    // The start sweeps the folder's expired keys, so a deletion that comes just behind it frees nothing.
     assert_eq!(node.client().ask(&["FLUSHALL"]).unwrap(), Reply::ok());
+    assert_eq!(node.client().ask(&["DBSIZE"]).unwrap(), Reply::Integer(0));
 }
 
 /// A pop of an empty queue makes a step that frees nothing. That step must not hold up the deletions.

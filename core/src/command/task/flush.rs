@@ -2,14 +2,24 @@
 //! for each other one.
 
 use super::walk::Walk;
-use crate::base::KeyspaceId;
-use crate::data::{Op, Page, Refusal, Reply};
+use crate::base::{KeyspaceId, PartitionId};
+use crate::data::{Op, Page, PageEntry, Refusal, Reply};
 use crate::value::Call;
 use alloc::{collections::VecDeque, vec::Vec};
-use bytes::Bytes;
 
 /// How often the deletion of a key is tried. On a disk that is nearly full, deletions wait for compaction.
 const TRIES: u8 = 30;
+
+/// A key that a walk has listed.
+#[derive(Debug)]
+struct Deletion {
+    partition: PartitionId,
+    entry: PageEntry,
+    tries: u8,
+    /// A full disk has refused it. That also happens if the key has gone since it was listed, because its
+    /// tombstone then frees nothing. So the refusal counts only if a second listing still shows the key.
+    refusal: Option<Refusal>,
+}
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -18,10 +28,10 @@ pub struct Flush {
     steps: Vec<KeyspaceId>,
     /// The last one is under way.
     walks: Vec<(KeyspaceId, Walk)>,
-    /// Its keys that are still to be deleted, each with the tries that it has had.
-    keys: VecDeque<(Bytes, u8)>,
+    /// Its keys that are still to be deleted.
+    keys: VecDeque<Deletion>,
     /// Those under way, by how far the number of the request lies below `u32::MAX`.
-    deleting: Vec<Option<(Bytes, u8)>>,
+    deleting: Vec<Option<Deletion>>,
 }
 
 impl Flush {
@@ -37,11 +47,15 @@ impl Flush {
         }
         loop {
             let (keyspace, walk) = self.walks.last_mut()?;
-            if let Some((key, tries)) = self.keys.pop_front() {
+            if let Some(deletion) = self.keys.pop_front() {
+                let op = match deletion.refusal {
+                    Some(_) => walk.page(deletion.partition, deletion.entry.hash, 1),
+                    None => Op::Delete { key: deletion.entry.key.clone(), context: None, w: None },
+                };
                 let slot = self.deleting.iter().position(Option::is_none).unwrap_or(self.deleting.len());
-                self.deleting.resize(self.deleting.len().max(slot + 1), None);
-                self.deleting[slot] = Some((key.clone(), tries + 1));
-                return Some((*keyspace, u32::MAX - slot as u32, Op::Delete { key, context: None, w: None }));
+                self.deleting.resize_with(self.deleting.len().max(slot + 1), || None);
+                self.deleting[slot] = Some(deletion);
+                return Some((*keyspace, u32::MAX - slot as u32, op));
             }
             let page = walk.pull();
             if page.is_some() || !is_idle {
@@ -51,21 +65,33 @@ impl Flush {
         }
     }
 
-    /// Ends the request of that number. Returns whether it is a deletion that will be asked for again.
-    pub fn retries(&mut self, number: u32, reply: &Reply) -> bool {
-        match (self.deleting.get_mut((u32::MAX - number) as usize).and_then(Option::take), reply) {
-            (Some(key @ (_, ..TRIES)), Reply::Refused(Refusal::TryAgain(_))) => {
-                self.keys.push_front(key);
-                true
+    /// Ends the request of that number. Returns the reply that counts for the command, if there is one.
+    pub fn on_reply(&mut self, number: u32, reply: Reply) -> Option<Reply> {
+        let Some(mut deletion) = self.deleting.get_mut((u32::MAX - number) as usize).and_then(Option::take)
+        else {
+            let Reply::Page(page) = reply else { return Some(reply) };
+            self.on_page(number, page);
+            return None;
+        };
+        match (deletion.refusal.take(), reply) {
+            (None, Reply::Refused(Refusal::TryAgain(_))) if deletion.tries < TRIES => deletion.tries += 1,
+            (None, Reply::Refused(full @ Refusal::DiskFull(_))) => deletion.refusal = Some(full),
+            (None, reply) => return Some(reply),
+            (Some(_), Reply::Page(page)) if page.entries.iter().all(|it| it.key != deletion.entry.key) => {
+                return None;
             }
-            _ => false,
+            (Some(full), _) => return Some(Reply::Refused(full)),
         }
+        self.keys.push_front(deletion);
+        None
     }
 
     /// Takes the page of that number.
-    pub fn on_page(&mut self, number: u32, page: Page) {
+    fn on_page(&mut self, number: u32, page: Page) {
         let Some((_, walk)) = self.walks.last_mut() else { return };
         walk.on_page(number, &page);
-        self.keys.extend(page.entries.into_iter().map(|entry| (entry.key, 0)));
+        let partition = PartitionId(number as u16);
+        let deletion = |entry| Deletion { partition, entry, tries: 1, refusal: None };
+        self.keys.extend(page.entries.into_iter().map(deletion));
     }
 }

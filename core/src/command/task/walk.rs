@@ -55,11 +55,14 @@ impl Walk {
             None => (PartitionId(self.partitions.next()?), 0),
         };
         self.in_flight += 1;
-        Some((
-            u32::from(partition.0),
-            Op::Scan { partition, from_hash, limit: PAGE_COUNT_MAX, with_expired: self.with_expired },
-        ))
+        Some((u32::from(partition.0), self.page(partition, from_hash, PAGE_COUNT_MAX)))
     }
+
+    /// The request for a page of this walk.
+    pub fn page(&self, partition: PartitionId, from_hash: u32, limit: u32) -> Op {
+        Op::Scan { partition, from_hash, limit, with_expired: self.with_expired }
+    }
+
     /// Takes a page of that partition.
     pub fn on_page(&mut self, partition: u32, page: &Page) {
         self.in_flight -= 1;
