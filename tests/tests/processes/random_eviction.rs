@@ -58,6 +58,7 @@ fn the_policy_is_suggested_kept_and_shown() {
         let output = kvorum(&[&["keyspace", "alter", "1", "--admin", &url], flags].concat());
         assert!(output.status.success() && !String::from_utf8_lossy(&output.stdout).contains("--evict"));
         assert_eq!(complaint(&output).contains("alter 1 --evict random"), is_suggested, "{flags:?}");
+        assert_eq!(ask(&mut client, "CONFIG SET maxmemory 0 maxmemory-policy noeviction"), Reply::ok());
         let expected = ["maxmemory", size, "maxmemory-policy", policy].map(Reply::bulk);
         assert_eq!(ask(&mut client, "CONFIG GET maxmemory*").items(), expected);
         let lines = format!("maxmemory:{size}\r\nmaxmemory_policy:{policy}\r\n");

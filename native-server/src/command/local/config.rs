@@ -182,6 +182,9 @@ fn set(args: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> Result<(),
                 // `notifications` takes it to the vote.
                 "notify-keyspace-events" if EventClasses::parse(args.get(at + 1)).is_some() => {}
                 "notify-keyspace-events" => return Err(failed("Invalid event class character. Use 'Ag$lshzxeKEtdn'.")),
+                // Programs send these at their start, and released versions took them in a cache too.
+                "maxmemory" if text == "0" => {}
+                "maxmemory-policy" if text == "noeviction" => {}
                 "maxmemory" | "maxmemory-policy" => {
                     return Err(failed(
                         "Kvorum keeps on disk what does not fit in memory; to make one database a cache that evicts, use \
