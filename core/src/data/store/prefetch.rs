@@ -4,13 +4,13 @@
 //! was not used lately are each a miss of the CPU's caches, and one leads to the next. Those of different keys do not depend on
 //! each other, so here they overlap. The engine keys that this takes are kept for the requests.
 
-use super::key::{place, place_in, push_cell_key, push_record_key};
+use super::key::{place_in, push_cell_key, push_record_key};
 use super::{JournalId, Store};
 use crate::base::{KeyspaceId, PartitionId};
 use crate::data::io::Wanted;
 use crate::lsm::TOUCH_COUNT;
 use crate::ring::{ClusterView, Mode};
-use crate::value::key_head;
+use crate::value::{hash_of, key_head};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -54,13 +54,10 @@ impl Store {
             .fold(0u16, |bits, it| bits | u16::from(it.mode == Mode::Strong) << (it.id.0 % 16));
         let mut keys = Vec::with_capacity(32 * TOUCH_COUNT);
         for (keyspace, key, is_write) in wanted.filter(|(_, key, _)| key.len() <= KEY_BYTES_MAX) {
-            let ((mut partition, hash), start) = (place(key, view.topology.partition_count()), keys.len());
+            let (partition, hash, start) = (view.partition_of(keyspace, key), hash_of(key), keys.len());
             if strong >> (keyspace.0 % 16) & 1 == 0 {
                 push_cell_key(&mut keys, partition, keyspace, hash, key);
             } else {
-                if view.extension.is_single(keyspace) {
-                    partition = view.partition_of(keyspace, key);
-                }
                 let id = JournalId { partition, keyspace };
                 push_record_key(&mut keys, id, self.journal(id).state.copy, &key_head(hash));
                 keys.extend_from_slice(key);
