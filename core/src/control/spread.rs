@@ -24,11 +24,14 @@ impl Spread {
         let up = || snapshot.members.iter().filter(|it| it.liveness != Liveness::Down && !it.is_unreachable);
         let epoch = fence::epoch(topology);
         let lagging: Vec<MemberId> = up().filter(|it| it.epoch < epoch).map(|it| it.id).collect();
-        match () {
-            () if up().any(|it| it.epoch > topology.epoch) => Spread::Outdated,
-            () if lagging.is_empty() => Spread::All,
-            () if fence::holds(topology, &lagging) => Spread::Enough,
-            () => Spread::TooFew,
+        if up().any(|it| it.epoch > topology.epoch) {
+            Spread::Outdated
+        } else if lagging.is_empty() {
+            Spread::All
+        } else if fence::holds(topology, &lagging) {
+            Spread::Enough
+        } else {
+            Spread::TooFew
         }
     }
 
