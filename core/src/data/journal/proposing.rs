@@ -37,6 +37,8 @@ const TEND_EVERY: Micros = Micros::from_millis(20);
 pub(super) const NUDGED_FOR: Micros = Micros::from_millis(1_000);
 /// How long a request that needs the time waits for the owners' clocks.
 const CLOCKS_WITHIN: Micros = Micros::from_millis(150);
+/// The nonce of a ballot differs in this bit if no other node was to vote under it.
+const SOLE_OWNER_BIT: u64 = 1;
 
 /// The work of a proposer on one journal.
 #[derive(Debug, Clone, Default)]
@@ -273,11 +275,12 @@ impl Journals {
     pub(super) fn lead_under(&mut self, id: JournalId, ballot: Ballot) -> Option<&mut Lead> {
         self.live.get_mut(id).proposer.lead.as_mut().filter(|lead| lead.ballot == ballot)
     }
-    /// A ballot of this start that is at least as great as all that this node has promised.
+    /// A sole owner's ballot, at least as great as all that it has promised. It keeps one that it has made as
+    /// the sole owner since this start. Under any other, a former voter may hold a step for the next index.
     #[inline]
     pub(super) fn own_ballot(&mut self, cx: &mut Context, id: JournalId) -> Ballot {
         let promised = cx.store.journal(id).state.promised;
-        if (promised.member, promised.nonce) == (cx.me().0, self.nonce) {
+        if (promised.member, promised.nonce) == (cx.me().0, self.nonce ^ SOLE_OWNER_BIT) {
             promised
         } else {
             self.new_ballot(cx, id)
@@ -286,7 +289,8 @@ impl Journals {
     fn new_ballot(&mut self, cx: &mut Context, id: JournalId) -> Ballot {
         let round = cx.next_hlc().0.max(cx.store.journal(id).state.promised.round.saturating_add(1));
         cx.observe(Hlc(round));
-        Ballot { round, member: cx.me().0, nonce: self.nonce }
+        let nonce = if is_alone(cx, id.partition) { self.nonce ^ SOLE_OWNER_BIT } else { self.nonce };
+        Ballot { round, member: cx.me().0, nonce }
     }
 
     /// Does the next thing that a journal's proposer can do.

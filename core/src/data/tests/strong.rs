@@ -1,7 +1,7 @@
 //! Stories of strong keyspaces: locks whose owners do not agree on the time, and reads of a key that changes.
 
 use super::world::{PATIENCE, World};
-use crate::base::{KeyspaceId, Micros, Reader, Writer};
+use crate::base::{KeyspaceId, MemberId, Micros, Reader, Writer};
 use crate::data::{JournalId, Op, Refusal, Reply};
 use crate::message::{DataMessage, JournalMessage, JournalWord as Word};
 use crate::ring::Durability;
@@ -469,4 +469,27 @@ fn a_hundred_nodes_that_ask_one_journal_get_their_lost_answers_again() {
     let answers: Vec<_> =
         requests.iter().map(|request| world.reply(*request).and_then(Reply::response)).collect();
     assert!((1..=100).all(|count| answers.contains(&Some(&Response::Integer(count)))), "{answers:?}");
+}
+
+#[test]
+fn a_sole_owner_keeps_its_ballot_but_none_under_which_another_node_has_voted() {
+    let mut world = World::strong(2, 1);
+    let (partition, owners) = world.place("k");
+    let write = |world: &mut World| {
+        assert!(matches!(world.put(owners[0], 0, "k"), Reply::Written(_)));
+        world
+            .context(owners[0])
+            .store
+            .journal(JournalId { partition, keyspace: KeyspaceId(0) })
+            .applied()
+            .name
+    };
+    write(&mut world);
+    world.decide(partition, |state| state.next = alloc::vec![MemberId(1 - owners[0])]);
+    world.run(500);
+    let shared = write(&mut world);
+    world.decide(partition, |state| state.next.clear());
+    let own = write(&mut world);
+    assert!(own > shared);
+    assert_eq!(write(&mut world), own);
 }
