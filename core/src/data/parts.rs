@@ -2,7 +2,7 @@
 
 use super::available::Available;
 use super::client::{Client, Op, Refusal};
-use super::context::{Context, Envelope, Part};
+use super::context::{Context, Envelope, IN_FLIGHT_MAX, Part};
 use super::gc::Gc;
 use super::journal::Journals;
 use super::pending::PartId;
@@ -13,9 +13,6 @@ use crate::base::{MemberId, Order, PartitionId};
 use crate::message::{DataMessage, OpId, RefusedWhy, WriteAnswer};
 use crate::ring::{ClusterView, fence};
 use alloc::vec::Vec;
-
-/// Most operations in flight, and most reads that wait for the disk. Beyond it clients are told to try again.
-pub const IN_FLIGHT_MAX: usize = 100_000;
 
 const NEEDS_JOURNALS: Refusal = Refusal::TryAgain(
     "strong keys are served once a majority of the voters runs this version; finish the upgrade",

@@ -3,12 +3,12 @@
 mod views;
 
 use super::client::{Client, Refusal, Request, RequestId};
-use super::context::Context;
+use super::context::{Context, IN_FLIGHT_MAX};
 use super::gate::{self, Gate};
 use super::gc::Unconfirmed;
 use super::io::{Config, Input, Output, StepJob, Wanted, WorkDone};
 use super::journal::{self, Tools};
-use super::parts::{IN_FLIGHT_MAX, Parts};
+use super::parts::Parts;
 use super::store::Store;
 use super::timers::Timer;
 use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, PartitionId};

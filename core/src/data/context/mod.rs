@@ -40,6 +40,9 @@ use pressure::Pressures;
 use status::PartitionStatus;
 use wall_clock::WallClock;
 
+/// Most operations in flight, and most reads that wait for the disk. Beyond it clients are told to try again.
+pub const IN_FLIGHT_MAX: usize = 100_000;
+
 /// How the shard hands a part what it has waited for. A part implements only those for which it waits.
 pub trait Part {
     /// A read from [`Context::read_later`] has ended.

@@ -2,12 +2,12 @@
 
 use super::Shard;
 use crate::base::{KeyspaceId, PartitionId};
+use crate::data::context::IN_FLIGHT_MAX;
 use crate::data::inspect;
 #[cfg(feature = "std")]
 use crate::data::inspect::backup::BackupSource;
 use crate::data::inspect::picture::{self, Copies, HintCount, ShardPicture};
 use crate::data::io::{Counters, DiskReport, Snapshot};
-use crate::data::parts::IN_FLIGHT_MAX;
 use crate::lsm::{self, BlockCache};
 use crate::message::JournalMessage;
 use crate::message::TreeSums;
