@@ -9,7 +9,12 @@ use core::cmp::Reverse;
 
 /// Extra timeout for a large value: 100 ms per MiB. A resend before that would only compete with the first copy.
 pub fn transfer_time(value: Option<&Bytes>) -> Micros {
-    Micros::from_millis(value.map_or(0, |bytes| (bytes.len() >> 20) as u64 * 100))
+    transfer_time_of(value.map_or(0, Bytes::len))
+}
+
+/// [`transfer_time`] by the number of bytes.
+pub fn transfer_time_of(bytes: usize) -> Micros {
+    Micros::from_millis((bytes >> 20) as u64 * 100)
 }
 
 /// Repair sends no such value to a peer that has lately had no space for one.

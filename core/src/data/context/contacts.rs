@@ -9,7 +9,7 @@ use super::pieces::{Incoming, Outgoing};
 use super::stalls::{DiskWait, Stalls};
 use crate::base::{BTreeMap, Bug, MemberId, Micros, PartitionId, ShardIndex};
 use crate::data::store::JournalId;
-use crate::data::timers::Timer;
+use crate::data::timers::{Timer, transfer_time_of};
 use crate::message::{DataMessage, JournalMessage, JournalWord as Word, OpId};
 use crate::ring::Liveness;
 use alloc::vec::Vec;
@@ -126,10 +126,19 @@ impl Context {
         waited < QUIET
             || self.known_contact(member, partition).is_some_and(|it| waited < it.quiet_max(self.now.mono))
     }
-    /// Whether the view says that nothing reaches a member.
-    fn is_gone(&self, member: MemberId) -> bool {
-        self.view().liveness_of(member) == Liveness::Down || self.view().unreachable.contains(&member)
+
+    /// Whether a member has announced large work that may still hold its thread up.
+    pub fn is_busy(&self, member: MemberId, partition: PartitionId) -> bool {
+        self.known_contact(member, partition).is_some_and(|contact| self.now.mono < contact.busy_until)
     }
+
+    /// Whether the view says that nothing reaches a member. A busy one misses probes too, so that it is
+    /// reported down says nothing new.
+    fn is_gone(&self, member: MemberId, partition: PartitionId) -> bool {
+        (self.view().liveness_of(member) == Liveness::Down && !self.is_busy(member, partition))
+            || self.view().unreachable.contains(&member)
+    }
+
     /// See the module. This node is silent while its disk hangs.
     pub fn is_silent(&self, member: MemberId, partition: PartitionId) -> bool {
         if member == self.me {
@@ -139,7 +148,7 @@ impl Context {
             contact.unfit_since.is_some_and(|since| self.waited(member, since) >= UNFIT_FOR)
                 || self.overdue(member, contact).is_some()
         };
-        self.is_gone(member) || self.known_contact(member, partition).is_some_and(is_silent)
+        self.is_gone(member, partition) || self.known_contact(member, partition).is_some_and(is_silent)
     }
     /// When a member last showed that it is fit. One that has announced large work counts as heard until that is over, and one
     /// behind a long queue for as long as that may delay it.
@@ -154,7 +163,8 @@ impl Context {
     /// This shard is about to store or apply so many bytes at once.
     pub fn note_large_work(&mut self, bytes: usize) {
         let now = self.now.mono;
-        self.contacts.busy_until = self.contacts.busy_until.max(now + time_for(bytes));
+        self.contacts.busy_until =
+            self.contacts.busy_until.max(now + time_for(bytes).max(transfer_time_of(bytes)));
         self.contacts.disk.excuse_until(now + Micros(4 * time_for(bytes).0));
     }
     /// For [`Word::StillHere`].
@@ -254,7 +264,9 @@ impl Context {
         awaited.iter().for_each(|lane| _ = self.contact(*lane));
         for lane in self.contacts.all.keys().copied().collect::<Vec<_>>() {
             let (member, contact) = (lane.0, &self.contacts.all[&lane]);
-            if self.view().topology.member(member).is_none() || (member != self.me && self.is_gone(member)) {
+            if self.view().topology.member(member).is_none()
+                || (member != self.me && self.is_gone(member, lane.1))
+            {
                 self.contacts.all.remove(&lane);
                 continue;
             }

@@ -10,6 +10,7 @@ use super::{AfterRead, Asker, Journals, proposers, say};
 use crate::base::{Bug, MemberId, Micros};
 use crate::data::context::{Context, IN_FLIGHT_MAX};
 use crate::data::store::JournalId;
+use crate::data::timers::transfer_time;
 use crate::lsm;
 use crate::message::{Ask, Decline, JournalWord as Word, RefusedWhy};
 use crate::value::{Command, Transaction};
@@ -156,10 +157,16 @@ impl Journals {
             None => Err(Decline::LacksScript),
         }
     }
-    /// The proposer of the promised ballot, if it has just been at work.
+    /// The proposer of the promised ballot, if it has just been at work. It has longer while a large step is
+    /// open: a successor would have to store that step too, and be displaced during the same pause.
     pub(super) fn working_proposer(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
         let (member, at) = self.live.get(id)?.follower.led_by?;
-        let is_working = cx.is_recent(member, id.partition, at) && cx.view().is_usable(member);
+        let may_be_storing = || {
+            let open = cx.store.journal(id).accepted.values().next_back().map(|(_, step)| step.bytes());
+            cx.now().mono.since(at) < transfer_time(open) && !cx.view().unreachable.contains(&member)
+        };
+        let is_working =
+            (cx.is_recent(member, id.partition, at) && cx.view().is_usable(member)) || may_be_storing();
         (is_working && !cx.has_bug(Bug::WorkingProposerDisplaced)).then_some(member)
     }
     pub(super) fn on_abandoned(&mut self, asker: Asker, stamp: Hlc, numbers: Vec<u32>) {

@@ -184,7 +184,8 @@ impl Journals {
         if cx.has_bug(Bug::OldRequestHandedOn) {
             usable.retain(|member| request.open().all(|(_, to, at)| to != *member || now < at + QUIET));
         }
-        let working = request.open().map(|(_, to, _)| to).filter(|to| usable.contains(to)).last();
+        let is_busy = |to| cx.is_busy(to, id.partition) && !cx.is_silent(to, id.partition);
+        let working = request.open().map(|it| it.1).filter(|to| usable.contains(to) || is_busy(*to)).last();
         if let Some(to) = working {
             let numbers = request.abandoned(now);
             if core::mem::replace(&mut request.abandoned_count, numbers.len()) < numbers.len() {

@@ -76,6 +76,13 @@ fn lower_room(waiting: &mut Waiting, refused: &Step) {
 }
 
 impl Flight {
+    /// Keeps a large step announced until this node stores it, which is only after another voter has.
+    pub fn renew_announcement(&self, cx: &mut Context, lead: &Lead) {
+        if self.step.bytes().len() > ANNOUNCED_BYTES && !lead.has_asked(cx.me()) {
+            cx.note_large_work(self.step.bytes().len());
+        }
+    }
+
     /// Whether the voters that have not refused it for lack of space are no majority.
     pub fn lacks_space(&self, cx: &Context, voters: &Electorate) -> bool {
         !self.full.is_empty() && !voters.is_decided(|it| !self.full.contains(&it) && cx.view().is_usable(it))

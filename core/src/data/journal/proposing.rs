@@ -148,6 +148,11 @@ impl Lead {
     pub fn hears_majority(&self, cx: &Context, id: JournalId) -> bool {
         self.voters.is_decided(|voter| is_answering(cx, id, voter))
     }
+
+    pub fn has_asked(&self, voter: MemberId) -> bool {
+        self.questions.iter().any(|question| question.to == voter)
+    }
+
     fn has_refused(&self, voter: MemberId) -> bool {
         self.questions.iter().any(|question| question.to == voter && question.is_refused)
     }
@@ -398,10 +403,13 @@ impl Journals {
         let Some(lead) = &self.live.get_mut(id).proposer.lead else { return };
         let mut due: Members = match &lead.phase {
             Phase::Ready | Phase::Making(_) => return,
-            Phase::Voting(flight) => flight.due_voters(cx, id, lead),
+            Phase::Voting(flight) => {
+                flight.renew_announcement(cx, lead);
+                flight.due_voters(cx, id, lead)
+            }
             _ => lead.voters.members().collect(),
         };
-        due.retain(|voter| lead.questions.iter().all(|question| question.to != *voter));
+        due.retain(|voter| !lead.has_asked(*voter));
         due.into_iter().for_each(|voter| self.ask_voter(cx, id, voter));
     }
     fn ask_voter(&mut self, cx: &mut Context, id: JournalId, to: MemberId) {

@@ -15,6 +15,8 @@ mod strong;
 
 mod batches;
 mod catch_up;
+mod large_steps;
+
 mod pressure;
 mod registers;
 mod replica;

@@ -63,6 +63,9 @@ pub(super) struct World {
     pub turn_time: Option<Micros>,
     /// Whether reads of single keys from the tables never end.
     pub stalls_reads: bool,
+    /// How long a member does nothing else when it writes more than a MiB to its log.
+    pub large_write_pause: Option<Micros>,
+    paused_until: BTreeMap<u16, Micros>,
     replies: BTreeMap<u64, Reply>,
     next_request: u64,
     protocol: u16,
@@ -119,6 +122,9 @@ impl World {
             patience: PATIENCE,
             turn_time: None,
             stalls_reads: false,
+            large_write_pause: None,
+            paused_until: BTreeMap::new(),
+
             replies: BTreeMap::new(),
             next_request: 0,
             protocol: EXTENSION_PROTOCOL,
@@ -212,6 +218,11 @@ impl World {
         self.members[usize::from(member)] = Member { ahead: Micros(0), shard, disk, cache };
         self.publish();
     }
+
+    pub fn is_paused(&self, member: u16) -> bool {
+        self.paused_until.contains_key(&member)
+    }
+
     fn is_away(&self, member: MemberId) -> bool {
         self.view.liveness_of(member) == Liveness::Down
     }
@@ -235,8 +246,9 @@ impl World {
     pub fn run(&mut self, millis: u64) {
         for _ in 0..millis {
             self.now = self.now + MS;
-            let arriving: Vec<Sent> =
-                self.wires.drain(..self.wires.len().min(self.messages_per_ms)).collect();
+            self.paused_until.retain(|_, until| self.now < *until);
+            let is_read = |sent: &mut Sent| !self.paused_until.contains_key(&sent.to.0);
+            let arriving: Vec<Sent> = self.wires.extract_if(.., is_read).take(self.messages_per_ms).collect();
             for sent in arriving {
                 if (self.holds_back)(&sent) {
                     self.held_back.push(sent);
@@ -247,7 +259,7 @@ impl World {
                 }
             }
             for index in 0..self.members.len() as u16 {
-                if self.is_away(MemberId(index)) {
+                if self.is_away(MemberId(index)) || self.is_paused(index) {
                     continue;
                 }
                 let now = self.clocks_of(MemberId(index));
@@ -276,7 +288,14 @@ impl World {
                 Output::Send { to, partition, message } => {
                     self.wires.push(Sent { from: me, to, partition, message });
                 }
-                Output::Log { write, .. } => shard.handle(now, Input::Log(write.run(disk))),
+                Output::Log { write, .. } => {
+                    let pause = self.large_write_pause.filter(|_| write.bytes() > 1 << 20);
+                    shard.handle(now, Input::Log(write.run(disk)));
+                    if let Some(pause) = pause {
+                        self.paused_until.insert(me.0, self.now + pause);
+                        return;
+                    }
+                }
                 Output::LogSync(sync) => shard.handle(now, Input::LogSync(sync.run(disk))),
                 Output::Work { work: Work::Read(..), .. } if self.stalls_reads => {}
                 Output::Work { id, work } => {
