@@ -157,11 +157,8 @@ fn a_script_changes_all(Trial { nodes, through, name }: &Trial<'_>) {
     }
 }
 
-/// In a database of `--mode redis` that has no load. Any node goes on from the cursor of any other.
+/// In database 7, a single keyspace without load. Any node goes on from the cursor of any other.
 fn a_flush_is_a_step_behind_the_gate(Trial { nodes, through, .. }: &Trial<'_>) {
-    if !ask(through, &["INFO", "server"]).text().unwrap().contains("redis_mode:standalone") {
-        return;
-    }
     let ask = |node: &Node, command: &[&str]| connect(node.listen, 7).unwrap().ask(command).unwrap();
     let is_open = nodes.iter().all(is_upgraded);
     ask(through, &["EVAL", "for key = 1, 30 do redis.call('SET', key, 1) end", "0"]);

@@ -6,6 +6,7 @@ use super::channel::Channel;
 use super::commands::{self, is_upgraded};
 use super::writers::{AVAILABLE, STRONG, Writers};
 use super::{FORMER, assert_nothing_lost, start_released, start_upgraded, wait_gate_open, wait_status_line};
+use crate::backup::done;
 use crate::problems::wait_problem;
 use crate::upgrade::{released_hello, say_to};
 use kvorum_core::message::{Hello, split_frame};
@@ -35,6 +36,10 @@ fn the_mode_redis_is_upgraded_one_by_one_under_load_on_a_quiet_machine() {
 
 fn upgrade_one_by_one(flags: &[&str]) {
     let Some(mut cluster) = start_released(FORMER, 3, flags) else { return };
+    // The trials need a single keyspace, and only `--mode redis` starts with those.
+    if !flags.contains(&"redis") {
+        done(&["keyspace", "create", "7", "--mode", "strong", "--single", "--admin", &cluster[0].url()]);
+    }
     let (writers, channel) = (Writers::start(&cluster.nodes), Channel::start(&cluster.nodes));
     writers.wait_all_acknowledged(300);
     channel.wait_all_heard();
