@@ -201,7 +201,6 @@ def report(result: Result) -> None:
     print("\n".join([f"{word} {result.took.seconds:5.1f} s {result.test.label}", *figures]), flush=True)
 
 
-
 def explain_failure(result: Result) -> None:
     print(f"\n---- {result.test.label} ----\n{result.output.strip()}")
     if fault := KNOWN_FAULTS.get(result.test.label):

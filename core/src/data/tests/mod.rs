@@ -16,7 +16,6 @@ mod strong;
 mod batches;
 mod catch_up;
 mod large_steps;
-
 mod pressure;
 mod registers;
 mod replica;

@@ -124,7 +124,6 @@ impl World {
             stalls_reads: false,
             large_write_pause: None,
             paused_until: BTreeMap::new(),
-
             replies: BTreeMap::new(),
             next_request: 0,
             protocol: EXTENSION_PROTOCOL,
