@@ -40,8 +40,8 @@ pub struct Config {
     pub transaction_time: Micros,
     /// Most bytes of the changes of a step that this node makes.
     pub step_bytes_max: u64,
-    /// A message about a journal with over four times so many bytes goes in pieces of this size.
-    pub piece_bytes: u32,
+    /// A message about a journal with over four times so many bytes goes in chunks of this size.
+    pub chunk_bytes: u32,
     /// A step with more changes is applied in slices of so many.
     pub slice_changes: u32,
     /// `FLUSHDB` in a single keyspace deletes up to so many keys by name, and more as one span.

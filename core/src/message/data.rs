@@ -7,7 +7,7 @@ mod codec;
 
 pub(super) use codec::{read_members, read_refused, refused, write_members};
 
-use super::journal::JournalMessage;
+use super::journal::JournalPacket;
 use crate::base::{Epoch, KeyspaceId, MemberId};
 use crate::version::{Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
@@ -354,7 +354,7 @@ pub enum DataMessage {
     /// The speaker's flushes or compactions are so far behind (`lsm/pressure.rs`). It goes with its answers to writes.
     Pressure { steps: u8 },
     /// About the journal of a strong keyspace's partition.
-    Journal(JournalMessage),
+    Journal(JournalPacket),
 }
 
 impl DataMessage {

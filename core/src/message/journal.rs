@@ -1,7 +1,7 @@
 //! Messages about the journal of a partition of a strong keyspace: the numbered steps that its owners decide.
 //!
-//! The node that a client reached sends an [`Ask`] to a proposer, which has a [`Step`] accepted by a majority. An owner that has
-//! missed steps sends a [`Word::Fetch`]. `codec` has the bytes.
+//! The node that a client reached sends a [`Request`] to a leader, which has a [`Step`] accepted by a majority. An owner that has
+//! missed steps sends a [`Message::Fetch`]. `codec` has the bytes.
 
 mod codec;
 mod history;
@@ -21,7 +21,7 @@ use bytes::Bytes;
 
 /// One message about a journal. The partition is in its [`super::PeerMessage`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct JournalMessage {
+pub struct JournalPacket {
     /// The operation that it belongs to, as its asker names it; 0 if to none.
     pub op: OpId,
     /// Since when the partition has its owners, as the sender knows them.
@@ -29,26 +29,26 @@ pub struct JournalMessage {
     /// Of which keyspace.
     pub keyspace: KeyspaceId,
     /// The sender's disk hangs, or it has not heard from the receiver for too long. The receiver should not wait for it.
-    pub is_unfit: bool,
+    pub is_degraded: bool,
     /// How many shards the sender has.
     pub shard_count: u8,
     /// What is said.
-    pub word: Word,
+    pub message: Message,
 }
 
 /// What is said about a journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(missing_docs)] // Each variant describes its fields.
-pub enum Word {
-    /// To a proposer. Answered by [`Word::Answer`] or [`Word::Declined`].
-    Ask(Box<Ask>),
-    /// To a proposer: decide steps up to this index, empty ones if need be.
+pub enum Message {
+    /// To a leader. Answered by [`Message::Answer`] or [`Message::Declined`].
+    Request(Box<Request>),
+    /// To a leader: decide steps up to this index, empty ones if need be.
     Nudge { through: u64 },
-    /// To an owner: run these outside a step. Answered as [`Word::Ask`] is. Protocol 5 takes only one.
+    /// To an owner: run these outside a step. Answered as [`Message::Request`] is. Protocol 5 takes only one.
     Read(Vec<Transaction>),
-    /// To an owner: list these keys. Answered by [`Word::Keys`] or [`Word::Declined`].
+    /// To an owner: list these keys. Answered by [`Message::Keys`] or [`Message::Declined`].
     List(KeyRange),
-    /// To a proposer: the clients of these transactions of that request have hung up.
+    /// To a leader: the clients of these transactions of that request have hung up.
     Abandoned { stamp: Hlc, numbers: Vec<u32> },
     /// Encoded [`crate::value::Answers`].
     Answer { attempt: u32, bytes: Bytes },
@@ -57,56 +57,56 @@ pub enum Word {
 
     /// Take no smaller ballot, and tell the first step that you have accepted above the index `after`.
     Prepare { ballot: Ballot, after: u64 },
-    /// To [`Word::Prepare`].
+    /// To [`Message::Prepare`].
     Promise(Box<Votes>),
-    /// Store this step. `is_recovered`: an earlier proposer made it. All owners have applied the steps up to `floor`.
-    Accept { ballot: Ballot, step: Step, is_recovered: bool, floor: u64 },
-    /// To [`Word::Accept`]: stored, or not because it has `applied` that index already.
+    /// Store this step. `is_recovered`: an earlier leader made it. All owners have applied the steps up to `truncate_to`.
+    Accept { ballot: Ballot, step: Step, is_recovered: bool, truncate_to: u64 },
+    /// To [`Message::Accept`]: stored, or not because it has `applied` that index already.
     Accepted { ballot: Ballot, index: u64, is_stored: bool, applied: StepId },
-    /// To [`Word::Prepare`] and [`Word::Accept`]: it has promised this greater ballot.
+    /// To [`Message::Prepare`] and [`Message::Accept`]: it has promised this greater ballot.
     Rejected { ballot: Ballot, promised: Ballot },
     /// To any question: it cannot answer now.
     Refused(RefusedWhy),
     /// A majority has accepted this step.
-    Decided { id: StepId, floor: u64 },
+    Commit { id: StepId, truncate_to: u64 },
 
     /// For a read: how far do these journals go? One shard serves them all.
-    Probe(Vec<Probed>),
-    /// To [`Word::Probe`], by their numbers.
-    Heads(Vec<(u32, Result<Head, RefusedWhy>)>),
+    ReadIndex(Vec<HeadQuery>),
+    /// To [`Message::ReadIndex`], by their numbers.
+    ReadIndexReply(Vec<(u32, Result<Head, RefusedWhy>)>),
 
     /// Send the steps after `from`. With a `cursor`, send the records from that record key on instead. Send nothing if the records
     /// have more than `bytes_max` bytes.
     Fetch { from: StepId, cursor: Option<Bytes>, bytes_max: u64 },
-    /// To [`Word::Fetch`]. The source's history comes with all pages but those of steps.
+    /// To [`Message::Fetch`]. The source's history comes with all pages but those of steps.
     Page(Box<Page>, History),
-    /// The digest of the last applied steps of all journals of a group that both nodes own. Answered by [`Word::Positions`] if
+    /// The digest of the last applied steps of all journals of a group that both nodes own. Answered by [`Message::Positions`] if
     /// that is another one there.
     Compare(u128),
     /// Those steps themselves. With `wants_answer` the receiver tells its own.
     Positions { steps: Vec<(PartitionId, KeyspaceId, StepId)>, wants_answer: bool },
-    /// From an owner that takes over a vote: as [`Word::Prepare`], but nothing is promised.
+    /// From an owner that takes over a vote: as [`Message::Prepare`], but nothing is promised.
     Inherit { after: u64 },
-    /// To [`Word::Inherit`].
+    /// To [`Message::Inherit`].
     Inheritance(Box<Votes>, History),
 
     /// To any peer: are you there, and do you still hold these questions? It is about all journals of the receiving shard.
-    Still(Vec<Awaited>),
-    /// To [`Word::Still`]: it does not hold these. It has large work ahead, and may say nothing for `busy_ms`.
-    StillHere { missing: Vec<Awaited>, busy_ms: u32 },
+    Heartbeat(Vec<Awaited>),
+    /// To [`Message::Heartbeat`]: it does not hold these. It has large work ahead, and may say nothing for `busy_ms`.
+    HeartbeatAck { missing: Vec<Awaited>, busy_ms: u32 },
     /// Part of a large message of `total` bytes. The operation names that message.
-    Piece { offset: u32, total: u32, bytes: Bytes },
-    /// To [`Word::Piece`]: it has all bytes before this offset.
-    PieceReceived { through: u32 },
+    Chunk { offset: u32, total: u32, bytes: Bytes },
+    /// To [`Message::Chunk`]: it has all bytes before this offset.
+    ChunkAck { through: u32 },
 
     /// To an owner: tell me for a while when the key of this hash changes and is of that type.
     Watch { hash: u64, kind: Kind },
-    /// To [`Word::Watch`]: it has so many elements now.
+    /// To [`Message::Watch`]: it has so many elements now.
     Wake { hash: u64, kind: Kind, count: u64 },
 
     /// To an owner: keep and tell for a while what your steps change. How far do these journals go? One shard serves them all.
-    Listen(Vec<Probed>),
-    /// To [`Word::Listen`], for those that it can speak of.
+    Listen(Vec<HeadQuery>),
+    /// To [`Message::Listen`], for those that it can speak of.
     FeedHeads(Vec<FeedHead>),
     /// To an owner: tell again what the steps behind this index have changed.
     Missed { after: u64 },
@@ -115,7 +115,7 @@ pub enum Word {
 
     /// For the import: send your registers from this hash on.
     ListRegisters { from: u32 },
-    /// To [`Word::List`] and [`Word::ListRegisters`]: keys with their types or their registers, from the hash `from` to the hash `next`,
+    /// To [`Message::List`] and [`Message::ListRegisters`]: keys with their types or their registers, from the hash `from` to the hash `next`,
     /// exclusive. The owner has `looked_at` so many.
     Keys { from: u32, entries: Vec<(Bytes, Bytes)>, next: Option<u32>, looked_at: u32 },
 }
@@ -133,12 +133,12 @@ pub struct KeyRange {
 
 /// Transactions of one node, to be carried out once.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ask {
+pub struct Request {
     /// The memory of the node that asks.
     pub actor: Actor,
     /// Names the request among those of that node. The same wherever it is handed to.
     pub stamp: Hlc,
-    /// Counts how often it was handed to a proposer.
+    /// Counts how often it was handed to a leader.
     pub attempt: u32,
     /// How long its clients wait, from the stamp on, in milliseconds.
     pub lifetime_ms: u32,
@@ -148,7 +148,7 @@ pub struct Ask {
     pub passed_over: Vec<MemberId>,
     /// The budget of each transaction, in milliseconds.
     pub time_max_ms: u32,
-    /// As in [`Word::Abandoned`].
+    /// As in [`Message::Abandoned`].
     pub abandoned: Vec<u32>,
     /// Scripts by name: the short ones, and all after [`Decline::LacksScript`].
     pub scripts: Vec<(Bytes, Bytes)>,
@@ -163,19 +163,19 @@ pub struct Awaited {
     pub partition: PartitionId,
     /// Of its journal.
     pub keyspace: KeyspaceId,
-    /// Under which it was asked. With 0 it is no question: the sender is at work as the journal's proposer.
+    /// Under which it was asked. With 0 it is no question: the sender is at work as the journal's leader.
     pub op: OpId,
     /// Counts the questions of that operation.
     pub attempt: u32,
 }
 
-/// Why a proposer gives a request back.
+/// Why a leader gives a request back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decline {
     /// It cannot propose now.
     Refused(RefusedWhy),
     /// This member proposes under a greater ballot.
-    Elsewhere(MemberId),
+    NotLeader(MemberId),
     /// The time of the request is over.
     TimedOut,
     /// Requests up to this stamp are not remembered any more, so nobody can tell whether it was done.
@@ -198,12 +198,12 @@ pub struct Head {
     /// The last step that it has applied.
     pub applied: StepId,
     /// The highest index that it has applied or accepted.
-    pub top: u64,
+    pub last_index: u64,
     /// Whether it may hold registers that are still to be imported.
     pub has_registers: bool,
 }
 
-/// A journal in a [`Word::FeedHeads`].
+/// A journal in a [`Message::FeedHeads`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FeedHead {
     /// Of the journal.
@@ -240,20 +240,20 @@ pub struct Votes {
     pub next: Option<(Ballot, Step)>,
 }
 
-/// A journal in a [`Word::Probe`].
+/// A journal in a [`Message::ReadIndex`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Probed {
+pub struct HeadQuery {
     /// It comes back with the answer.
     pub number: u32,
     /// Of the journal.
     pub partition: PartitionId,
     /// Of the journal.
     pub keyspace: KeyspaceId,
-    /// As [`JournalMessage::since`].
+    /// As [`JournalPacket::since`].
     pub since: Epoch,
 }
 
-/// The answer to a [`Word::Fetch`].
+/// The answer to a [`Message::Fetch`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Page {
     /// The next steps.
@@ -276,49 +276,55 @@ pub enum Page {
     },
 }
 
-impl Word {
+impl Message {
     /// Whether its receiver owes an answer.
     pub fn is_question(&self) -> bool {
-        use Word::*;
+        use Message::*;
         matches!(
             self,
-            Ask(_)
+            Request(_)
                 | Read(_)
                 | List(_)
                 | Prepare { .. }
                 | Accept { .. }
-                | Probe(_)
+                | ReadIndex(_)
                 | Fetch { .. }
                 | ListRegisters { .. }
-                | Still(_)
-                | Piece { .. }
+                | Heartbeat(_)
+                | Chunk { .. }
         )
     }
 }
 
-impl JournalMessage {
+impl JournalPacket {
     /// Its first byte on the wire.
     pub(super) const TAG: u8 = 61;
 
     /// Its number in traces: see [`super::DataMessage::kind`].
     pub fn kind(&self) -> u8 {
-        match self.word {
-            Word::Prepare { .. } | Word::Accept { .. } => 41,
-            Word::Promise(_) | Word::Accepted { .. } | Word::Rejected { .. } | Word::Refused(_) => 42,
-            Word::Probe(_) | Word::Watch { .. } | Word::Listen(_) | Word::Missed { .. } => 43,
-            Word::Heads(_) | Word::Wake { .. } | Word::FeedHeads(_) | Word::Changes(_) => 44,
-            Word::Ask(_) | Word::Nudge { .. } | Word::Read(_) | Word::Abandoned { .. } => 45,
-            Word::Answer { .. } | Word::Declined { .. } => 46,
-            Word::List(_) | Word::ListRegisters { .. } => 15,
-            Word::Keys { .. } => 16,
-            Word::Decided { .. } => 53,
-            Word::Fetch { .. } | Word::Inherit { .. } => 54,
-            Word::Page(..) | Word::Inheritance(..) => 55,
-            Word::Compare(_) | Word::Positions { .. } => 56,
-            Word::Still(_) => 57,
-            Word::StillHere { .. } => 58,
-            Word::Piece { .. } => 59,
-            Word::PieceReceived { .. } => 60,
+        match self.message {
+            Message::Prepare { .. } | Message::Accept { .. } => 41,
+            Message::Promise(_)
+            | Message::Accepted { .. }
+            | Message::Rejected { .. }
+            | Message::Refused(_) => 42,
+            Message::ReadIndex(_) | Message::Watch { .. } | Message::Listen(_) | Message::Missed { .. } => 43,
+            Message::ReadIndexReply(_)
+            | Message::Wake { .. }
+            | Message::FeedHeads(_)
+            | Message::Changes(_) => 44,
+            Message::Request(_) | Message::Nudge { .. } | Message::Read(_) | Message::Abandoned { .. } => 45,
+            Message::Answer { .. } | Message::Declined { .. } => 46,
+            Message::List(_) | Message::ListRegisters { .. } => 15,
+            Message::Keys { .. } => 16,
+            Message::Commit { .. } => 53,
+            Message::Fetch { .. } | Message::Inherit { .. } => 54,
+            Message::Page(..) | Message::Inheritance(..) => 55,
+            Message::Compare(_) | Message::Positions { .. } => 56,
+            Message::Heartbeat(_) => 57,
+            Message::HeartbeatAck { .. } => 58,
+            Message::Chunk { .. } => 59,
+            Message::ChunkAck { .. } => 60,
         }
     }
     /// About how many bytes it takes on a wire.
@@ -326,29 +332,31 @@ impl JournalMessage {
         let of_pairs = |pairs: &[(Bytes, Bytes)]| -> usize {
             pairs.iter().map(|(key, value)| 4 + key.len() + value.len()).sum()
         };
-        96 + match &self.word {
-            Word::Ask(ask) => {
-                of_pairs(&ask.scripts)
-                    + ask.transactions.iter().map(Transaction::message_bytes).sum::<u64>() as usize
+        96 + match &self.message {
+            Message::Request(request) => {
+                of_pairs(&request.scripts)
+                    + request.transactions.iter().map(Transaction::message_bytes).sum::<u64>() as usize
             }
-            Word::Still(awaited) | Word::StillHere { missing: awaited, .. } => 12 * awaited.len(),
-            Word::Read(all) => all.iter().map(Transaction::message_bytes).sum::<u64>() as usize,
-            Word::Answer { bytes, .. } | Word::Piece { bytes, .. } => bytes.len(),
-            Word::Accept { step, .. } => step.bytes().len(),
-            Word::Promise(votes) | Word::Inheritance(votes, _) => {
+            Message::Heartbeat(awaited) | Message::HeartbeatAck { missing: awaited, .. } => {
+                12 * awaited.len()
+            }
+            Message::Read(all) => all.iter().map(Transaction::message_bytes).sum::<u64>() as usize,
+            Message::Answer { bytes, .. } | Message::Chunk { bytes, .. } => bytes.len(),
+            Message::Accept { step, .. } => step.bytes().len(),
+            Message::Promise(votes) | Message::Inheritance(votes, _) => {
                 votes.next.as_ref().map_or(0, |(_, step)| step.bytes().len())
             }
-            Word::Page(page, _) => match &**page {
+            Message::Page(page, _) => match &**page {
                 Page::Steps(steps) => steps.iter().map(|step| step.bytes().len()).sum(),
                 Page::Records { records, .. } => of_pairs(records),
                 Page::Gone => 0,
             },
-            Word::FeedHeads(heads) => 32 * heads.len(),
-            Word::Changes(steps) => steps.iter().map(|step| 48 + step.bytes.len()).sum(),
-            Word::Probe(list) | Word::Listen(list) => 8 * list.len(),
-            Word::Heads(heads) => 32 * heads.len(),
-            Word::Positions { steps, .. } => 24 * steps.len(),
-            Word::Keys { entries, .. } => of_pairs(entries),
+            Message::FeedHeads(heads) => 32 * heads.len(),
+            Message::Changes(steps) => steps.iter().map(|step| 48 + step.bytes.len()).sum(),
+            Message::ReadIndex(list) | Message::Listen(list) => 8 * list.len(),
+            Message::ReadIndexReply(heads) => 32 * heads.len(),
+            Message::Positions { steps, .. } => 24 * steps.len(),
+            Message::Keys { entries, .. } => of_pairs(entries),
             _ => 0,
         }
     }

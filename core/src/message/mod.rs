@@ -21,9 +21,9 @@ pub use data::{
 pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, Hello, Protocols, frame_bytes, split_frame};
 pub use introduction::{Expected, Introduction};
 pub use journal::{
-    Ask, Awaited, Decline, FeedHead, Head, History as JournalHistory, JournalMessage, KeyRange,
-    Page as JournalPage, Probed, Step, StepChanges, StepId, StepParts, Summary, Trust, Votes,
-    Word as JournalWord,
+    Awaited, Decline, FeedHead, Head, HeadQuery, History as JournalHistory, JournalPacket, KeyRange,
+    Message as JournalMessage, Page as JournalPage, Request as JournalRequest, Step, StepChanges, StepId,
+    StepParts, Summary, Trust, Votes,
 };
 pub use vote::{Answer, Ballot, Proposal, Question};
 

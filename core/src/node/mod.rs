@@ -22,7 +22,7 @@ use crate::base::{MemberId, Micros, Now, PartitionId, ShardIndex};
 use crate::control::{self, Assignment, Control, Departure, Destination, Notice};
 use crate::data::{self, Reply, Request, RequestId, Shard, Work, WorkDone};
 use crate::lsm;
-use crate::message::{JournalMessage, PeerMessage};
+use crate::message::{JournalPacket, PeerMessage};
 use crate::ring::ClusterView;
 use alloc::collections::VecDeque;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
@@ -317,7 +317,7 @@ impl Node {
         }
     }
     /// See [`Shard::tap_journals`].
-    pub(crate) fn tap_journals(&mut self) -> Vec<(PartitionId, JournalMessage)> {
+    pub(crate) fn tap_journals(&mut self) -> Vec<(PartitionId, JournalPacket)> {
         self.shards.iter_mut().flat_map(Shard::tap_journals).collect()
     }
     /// Whether the invariants of all machines hold.

@@ -184,7 +184,7 @@ fn open_shard<S: Storage>(
         hint_bytes_max: 0,
         transaction_time: Micros(0),
         step_bytes_max: 0,
-        piece_bytes: u32::MAX,
+        chunk_bytes: u32::MAX,
         slice_changes: u32::MAX,
         flush_keys_max: 10_000,
         engine: EngineOptions::default(),

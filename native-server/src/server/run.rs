@@ -393,7 +393,7 @@ fn open_shards(
             hint_bytes_max: HINT_BYTES_MAX / shard_count,
             transaction_time: shared.settings.tuning.transaction_time(),
             step_bytes_max: shared.settings.step_bytes_max,
-            piece_bytes: 64 << 10,
+            chunk_bytes: 64 << 10,
             slice_changes: 4_096,
             flush_keys_max: 10_000,
             engine: EngineOptions {

@@ -10,7 +10,7 @@ use super::stalls::{DiskWait, Stalls};
 use crate::base::{BTreeMap, Bug, MemberId, Micros, PartitionId, ShardIndex};
 use crate::data::store::JournalId;
 use crate::data::timers::{Timer, transfer_time_of};
-use crate::message::{DataMessage, JournalMessage, JournalWord as Word, OpId};
+use crate::message::{DataMessage, JournalMessage as Message, JournalPacket, OpId};
 use crate::ring::Liveness;
 use alloc::vec::Vec;
 
@@ -167,30 +167,34 @@ impl Context {
             self.contacts.busy_until.max(now + time_for(bytes).max(transfer_time_of(bytes)));
         self.contacts.disk.excuse_until(now + Micros(4 * time_for(bytes).0));
     }
-    /// For [`Word::StillHere`].
+    /// For [`Message::HeartbeatAck`].
     pub fn busy_ms(&self) -> u32 {
         self.contacts.busy_until.since(self.now.mono).as_millis() as u32
     }
 
     /// Sends a word about a journal: at once, or in pieces.
-    pub fn send_word(&mut self, id: JournalId, to: MemberId, op: OpId, word: Word) {
+    pub fn send_word(&mut self, id: JournalId, to: MemberId, op: OpId, word: Message) {
         let (JournalId { partition, keyspace }, now) = (id, self.now.mono);
         let (since, shard_count) = (self.partition(partition).since, self.config.shard_count);
-        let mut message = JournalMessage { op, since, keyspace, is_unfit: false, shard_count, word };
+        let mut message =
+            JournalPacket { op, since, keyspace, is_degraded: false, shard_count, message: word };
         if let Some(tap) = &mut self.tap {
             tap.push((partition, message.clone()));
         }
         if to != self.me {
             let lane = self.lane(to, partition);
             let is_overdue = self.contacts.all.get(&lane).is_some_and(|it| self.overdue(to, it).is_some());
-            message.is_unfit = is_overdue || self.is_disk_hung();
+            message.is_degraded = is_overdue || self.is_disk_hung();
             let weight = message.weight();
-            if message.word.is_question() {
+            if message.message.is_question() {
                 let contact = self.contact(lane);
                 if contact.asked_at.is_none() {
                     // A `Still` follows a question that has been open for that long.
-                    let open_for =
-                        if matches!(message.word, Word::Still(_)) { STILL_EVERY } else { Micros(0) };
+                    let open_for = if matches!(message.message, Message::Heartbeat(_)) {
+                        STILL_EVERY
+                    } else {
+                        Micros(0)
+                    };
                     contact.asked_at = Some(contact.heard_at.max(now - open_for));
                     contact.excuse_for(now, weight);
                 }
@@ -203,8 +207,8 @@ impl Context {
     }
     /// A peer has said something about a journal.
     #[inline]
-    pub fn on_heard(&mut self, from: MemberId, partition: PartitionId, message: &JournalMessage) {
-        if from == self.me && !matches!(message.word, Word::StillHere { .. }) {
+    pub fn on_heard(&mut self, from: MemberId, partition: PartitionId, message: &JournalPacket) {
+        if from == self.me && !matches!(message.message, Message::HeartbeatAck { .. }) {
             return;
         }
         let (now, count) = (self.now.mono, message.shard_count.max(self.config.shard_count));
@@ -213,17 +217,17 @@ impl Context {
         }
         let contact = self.contact(self.lane(from, partition));
         contact.asked_at = None;
-        if let Word::StillHere { busy_ms, .. } = message.word {
-            if busy_ms > 0 && !message.is_unfit {
+        if let Message::HeartbeatAck { busy_ms, .. } = message.message {
+            if busy_ms > 0 && !message.is_degraded {
                 contact.busy_until = now + Micros::from_millis(u64::from(busy_ms));
                 contact.excuse(contact.busy_until);
             }
             contact.listed.take_if(|listed| *listed <= message.op);
-            if message.op != 0 && !message.is_unfit {
+            if message.op != 0 && !message.is_degraded {
                 contact.delay = (now.since(Micros(message.op) + STILL_EVERY).min(DELAY_KEPT_FOR), now);
             }
         }
-        if message.is_unfit {
+        if message.is_degraded {
             contact.unfit_since.get_or_insert(now);
             self.tend_contacts_soon();
         } else {

@@ -28,7 +28,7 @@ use super::store::{JournalId, Miss, PageRange, PageResult, Paging, ReadResult, S
 use super::timers::{Timer, Timers};
 use crate::base::trace::Trace;
 use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Micros, Now, PartitionId, Random};
-use crate::message::{DataMessage, JournalMessage, OpId, PAGE_COUNT_MAX};
+use crate::message::{DataMessage, JournalPacket, OpId, PAGE_COUNT_MAX};
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView};
 use crate::version::{Hlc, Stamp};
 use alloc::vec::Vec;
@@ -111,7 +111,7 @@ pub struct Context {
     /// Messages of this shard to itself.
     loopback: VecDeque<(PartitionId, DataMessage)>,
     /// Copies of the journal messages that were sent, if the simulator has asked for them.
-    pub tap: Option<Vec<(PartitionId, JournalMessage)>>,
+    pub tap: Option<Vec<(PartitionId, JournalPacket)>>,
 }
 
 impl Context {

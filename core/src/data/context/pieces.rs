@@ -8,7 +8,7 @@ use super::Context;
 use super::contacts::Lane;
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, MemberId, Micros, PartitionId, Reader};
 use crate::data::store::JournalId;
-use crate::message::{DataMessage, JournalMessage, JournalWord as Word, OpId};
+use crate::message::{DataMessage, JournalMessage as Message, JournalPacket, OpId};
 use crate::value::{ANSWER_BYTES_MAX, REQUEST_BYTES_MAX};
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
@@ -29,7 +29,7 @@ const KEPT_FOR: Micros = Micros::from_secs(5);
 #[derive(Debug, Clone, Default)]
 pub struct Outgoing {
     /// With their weights. The first one is being sent.
-    queue: VecDeque<(PartitionId, JournalMessage, usize)>,
+    queue: VecDeque<(PartitionId, JournalPacket, usize)>,
     queued_bytes: usize,
     /// Of all that were queued since the queue was last empty.
     journals: BTreeSet<JournalId>,
@@ -88,15 +88,18 @@ impl Context {
         &mut self,
         lane: Lane,
         partition: PartitionId,
-        message: JournalMessage,
+        message: JournalPacket,
         weight: usize,
-    ) -> Option<JournalMessage> {
+    ) -> Option<JournalPacket> {
         let id = JournalId { partition, keyspace: message.keyspace };
         let waits =
             || self.known_contact(lane.0, partition).is_some_and(|it| it.outgoing.journals.contains(&id));
         let is_of_lane = matches!(
-            message.word,
-            Word::Still(_) | Word::StillHere { .. } | Word::Piece { .. } | Word::PieceReceived { .. }
+            message.message,
+            Message::Heartbeat(_)
+                | Message::HeartbeatAck { .. }
+                | Message::Chunk { .. }
+                | Message::ChunkAck { .. }
         );
         if is_of_lane || (weight <= self.whole_bytes_max() && !waits()) {
             return Some(message);
@@ -111,11 +114,11 @@ impl Context {
         None
     }
     fn whole_bytes_max(&self) -> usize {
-        (self.config.piece_bytes as usize).saturating_mul(WHOLE_COUNT_MAX)
+        (self.config.chunk_bytes as usize).saturating_mul(WHOLE_COUNT_MAX)
     }
     /// Sends as much as the window allows.
     fn send_pieces(&mut self, lane: Lane) {
-        let (piece_bytes, whole_bytes_max) = (self.config.piece_bytes as usize, self.whole_bytes_max());
+        let (chunk_bytes, whole_bytes_max) = (self.config.chunk_bytes as usize, self.whole_bytes_max());
         loop {
             let name = self.op_id();
             let outgoing = &mut self.contact(lane).outgoing;
@@ -129,18 +132,18 @@ impl Context {
                     outgoing.transfer.get_or_insert_with(new);
                 let (name, offset, total) = (*name, *sent, head.len() + tail.len());
                 if *received < total {
-                    if offset >= total.min(*received + WINDOW_COUNT * piece_bytes) {
+                    if offset >= total.min(*received + WINDOW_COUNT * chunk_bytes) {
                         return;
                     }
                     let (part, from) =
                         if offset < head.len() { (&*head, offset) } else { (&*tail, offset - head.len()) };
-                    let bytes = part.slice(from..part.len().min(from + piece_bytes));
+                    let bytes = part.slice(from..part.len().min(from + chunk_bytes));
                     *sent += bytes.len();
                     self.send_word(
                         id,
                         lane.0,
                         name,
-                        Word::Piece { offset: offset as u32, total: total as u32, bytes },
+                        Message::Chunk { offset: offset as u32, total: total as u32, bytes },
                     );
                     continue;
                 }
@@ -176,7 +179,7 @@ impl Context {
         name: OpId,
         (offset, total): (usize, usize),
         piece: Bytes,
-    ) -> Option<JournalMessage> {
+    ) -> Option<JournalPacket> {
         let (now, incoming) = (self.now.mono, &mut self.contact(self.lane(from, id.partition)).incoming);
         // The upper bits of an operation name the start of its node.
         let is_old = name >> 40 == incoming.name >> 40 && name < incoming.name;
@@ -199,8 +202,8 @@ impl Context {
             (incoming.bytes.len() == total).then(|| Bytes::from(core::mem::take(&mut incoming.bytes)));
         self.note_large_work(through);
         self.tend_contacts_soon();
-        self.send_word(id, from, name, Word::PieceReceived { through: through as u32 });
-        whole.and_then(|whole| JournalMessage::decode(&mut Reader::within(Some(&whole), &whole)).ok())
+        self.send_word(id, from, name, Message::ChunkAck { through: through as u32 });
+        whole.and_then(|whole| JournalPacket::decode(&mut Reader::within(Some(&whole), &whole)).ok())
     }
     /// The operations of which messages still wait to go to a peer.
     pub fn queued_ops(&self, (member, partition): Lane) -> impl Iterator<Item = OpId> + '_ {

@@ -108,7 +108,7 @@ impl BackupSource<'_> {
                 heads.push((keyspace, self.0.store.head(JournalId { partition, keyspace })));
             }
         }
-        heads.retain(|(_, head)| head.top > 0);
+        heads.retain(|(_, head)| head.last_index > 0);
         heads
     }
     /// Whether a large step of a journal is applied only in part. A page should wait for its end.

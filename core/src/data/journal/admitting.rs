@@ -12,7 +12,7 @@ use crate::data::context::{Context, IN_FLIGHT_MAX};
 use crate::data::store::JournalId;
 use crate::data::timers::transfer_time;
 use crate::lsm;
-use crate::message::{Ask, Decline, JournalWord as Word, RefusedWhy};
+use crate::message::{Decline, JournalMessage as Message, JournalRequest as Ask, RefusedWhy};
 use crate::value::{Command, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};
@@ -59,7 +59,7 @@ impl Waiting {
     pub fn decline(&mut self, cx: &mut Context, why: Decline) {
         let may_be_done = self.may_be_done || why == Decline::AnswersLost;
         if !core::mem::replace(&mut self.is_declined, true) {
-            say(cx, self.asker, Word::Declined { attempt: self.ask.attempt, why, may_be_done });
+            say(cx, self.asker, Message::Declined { attempt: self.ask.attempt, why, may_be_done });
         }
     }
     /// Whether its node has found all other owners of no use.
@@ -152,7 +152,7 @@ impl Journals {
         let other =
             self.working_proposer(cx, id).filter(|it| *it != cx.me() && !ask.passed_over.contains(it));
         match other.filter(|_| self.live.get_mut(id).proposer.lead.is_none()) {
-            Some(other) => Err(Decline::Elsewhere(other)),
+            Some(other) => Err(Decline::NotLeader(other)),
             None if self.scripts.resolve(ask) => Ok(()),
             None => Err(Decline::LacksScript),
         }
@@ -212,7 +212,7 @@ impl Journals {
         }
     }
     pub(super) fn answer(&mut self, cx: &mut Context, waiting: &Waiting, bytes: Bytes) {
-        self.say_when_safe(cx, waiting.asker, Word::Answer { attempt: waiting.ask.attempt, bytes });
+        self.say_when_safe(cx, waiting.asker, Message::Answer { attempt: waiting.ask.attempt, bytes });
     }
     /// Between two steps: gives the requests back if an owner that comes first can have the journal again. Otherwise a busy journal would
     /// stay for ever where a failure has put it.

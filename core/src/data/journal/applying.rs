@@ -80,7 +80,7 @@ impl Journals {
         let (follower, before) =
             (&mut self.live.get_mut(id).follower, cx.store.journal(id).state.summary.totals);
         let is_lone = is_alone(cx, id.partition);
-        cx.store.apply(id, step, if is_lone { u64::MAX } else { follower.floor }, is_lone, purpose)?;
+        cx.store.apply(id, step, if is_lone { u64::MAX } else { follower.truncate_to }, is_lone, purpose)?;
         super::evicting::count_step(cx, id, &before, &step.summary.totals);
         follower.remember_answers(cx, step);
         if is_flush(&step.removed) {

@@ -13,7 +13,7 @@ use crate::data::calls::{ReplyKind, StepFacts};
 use crate::data::client::Refusal;
 use crate::data::context::{Context, QUIET, STILL_EVERY};
 use crate::data::store::JournalId;
-use crate::message::{Ask, Decline, JournalWord as Word, RefusedWhy};
+use crate::message::{Decline, JournalMessage as Message, JournalRequest as Ask, RefusedWhy};
 use crate::value::{Answers, Effect, Transaction};
 use crate::version::{Hlc, Stamp};
 use alloc::{boxed::Box, format, sync::Arc, vec::Vec};
@@ -114,7 +114,7 @@ impl Request {
         self.attempts.iter().rfind(|attempt| attempt.to == member).is_some_and(|attempt| {
             match attempt.state {
                 State::Declined(
-                    Decline::Elsewhere(_) | Decline::LacksScript | Decline::Refused(RefusedWhy::Past),
+                    Decline::NotLeader(_) | Decline::LacksScript | Decline::Refused(RefusedWhy::Past),
                 ) => false,
                 State::Declined(_) => now < attempt.at + NAMED_FOR,
                 State::Open | State::Lost => false,
@@ -189,7 +189,7 @@ impl Journals {
         if let Some(to) = working {
             let numbers = request.abandoned(now);
             if core::mem::replace(&mut request.abandoned_count, numbers.len()) < numbers.len() {
-                send(cx, id, to, line.op, Word::Abandoned { stamp: request.stamp, numbers });
+                send(cx, id, to, line.op, Message::Abandoned { stamp: request.stamp, numbers });
             }
             return;
         }
@@ -233,7 +233,7 @@ impl Journals {
         request.abandoned_count = ask.abandoned.len();
         request.attempts.push(Attempt { to, at: now, state: State::Open });
         cx.trace_asked(line.op, to, false, None);
-        send(cx, id, to, line.op, Word::Ask(Box::new(ask)));
+        send(cx, id, to, line.op, Message::Request(Box::new(ask)));
     }
     /// Looks at the request at once: its proposer may be gone from the view.
     pub(super) fn revise_request(&mut self, cx: &mut Context, id: JournalId) {
@@ -336,7 +336,7 @@ impl Journals {
         let line = &mut self.live.get_mut(id).line;
         line.named = match why {
             _ if is_late_once => Some((from, now + NAMED_FOR + least)),
-            Decline::Elsewhere(named) | Decline::Prefers(named) => Some((named, now + NAMED_FOR + least)),
+            Decline::NotLeader(named) | Decline::Prefers(named) => Some((named, now + NAMED_FOR + least)),
             Decline::LacksScript => Some((from, now + NAMED_FOR)),
             _ => line.named.filter(|(named, _)| *named != from),
         };

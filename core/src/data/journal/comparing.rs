@@ -6,7 +6,7 @@ use super::{Asker, Journals, say, send};
 use crate::base::{KeyspaceId, MemberId, Members, PartitionId, Writer, hash128};
 use crate::data::context::{Context, Envelope};
 use crate::data::store::{JournalId, group_of};
-use crate::message::{JournalWord as Word, OpId, Step, StepId};
+use crate::message::{JournalMessage as Message, OpId, Step, StepId};
 use crate::ring::Liveness;
 use alloc::vec::Vec;
 
@@ -58,7 +58,7 @@ pub(super) fn tell_large(cx: &mut Context, id: JournalId, step: &Step) {
             super::electorate(cx, id.partition).members().filter(|it| *it != cx.me()).collect();
         for owner in others {
             let steps = alloc::vec![(id.partition, id.keyspace, step.id)];
-            send(cx, id, owner, 0, Word::Positions { steps, wants_answer: false });
+            send(cx, id, owner, 0, Message::Positions { steps, wants_answer: false });
         }
     }
 }
@@ -85,7 +85,7 @@ impl Journals {
             let Some(peer) = cx.peer_in_turn(&others, group, self.turn) else { continue };
             let own = positions(cx, peer, group);
             if let Some(&(partition, keyspace, _)) = own.first() {
-                send(cx, JournalId { partition, keyspace }, peer, 0, Word::Compare(digest(&own)));
+                send(cx, JournalId { partition, keyspace }, peer, 0, Message::Compare(digest(&own)));
             }
         }
     }
@@ -95,7 +95,7 @@ impl Journals {
         if self.targets.get(&group).is_none_or(|targets| targets.round != round) {
             let journals = cx.store.journals().iter();
             let own = journals.filter(|(id, _)| group_of(id.partition) == group && cx.owns(id.partition));
-            let tops: Vec<_> = own.map(|(id, journal)| (id, journal.top())).collect();
+            let tops: Vec<_> = own.map(|(id, journal)| (id, journal.last_index())).collect();
             for (id, _) in &tops {
                 // An owner may have started again since it told its position.
                 self.live.get_mut(*id).follower.positions.clear();
@@ -115,7 +115,7 @@ impl Journals {
         }
         for &(peer, id) in &behind {
             let steps = positions(cx, peer, group);
-            send(cx, id, peer, 0, Word::Positions { steps, wants_answer: true });
+            send(cx, id, peer, 0, Message::Positions { steps, wants_answer: true });
         }
         behind.is_empty()
     }
@@ -127,7 +127,7 @@ impl Journals {
         if digest(&steps) == theirs {
             self.on_positions(cx, asker, &steps, false);
         } else {
-            say(cx, asker, Word::Positions { steps, wants_answer: true });
+            say(cx, asker, Message::Positions { steps, wants_answer: true });
         }
     }
     pub(super) fn on_positions(
@@ -147,13 +147,13 @@ impl Journals {
                 self.note_position(cx, id, asker.from, step);
                 self.on_decided(cx, Asker { id, ..asker }, step, 0);
                 if cx.store.journal(id).state.kept_count > 0 {
-                    cx.store.drop_steps(id, self.live.get_mut(id).follower.floor);
+                    cx.store.drop_steps(id, self.live.get_mut(id).follower.truncate_to);
                 }
             }
         }
         if wants_answer {
             let steps = positions(cx, asker.from, group);
-            say(cx, asker, Word::Positions { steps, wants_answer: false });
+            say(cx, asker, Message::Positions { steps, wants_answer: false });
         }
     }
     /// Another owner has applied a step.
@@ -168,6 +168,6 @@ impl Journals {
             follower.positions.iter().find(|(known, _)| known == owner).map_or(0, |it| it.1)
         };
         let others = state.owners.iter().chain(&state.next).filter(|owner| **owner != cx.me());
-        follower.floor = follower.floor.max(others.map(index_of).min().unwrap_or(0));
+        follower.truncate_to = follower.truncate_to.max(others.map(index_of).min().unwrap_or(0));
     }
 }

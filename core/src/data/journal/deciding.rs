@@ -10,7 +10,7 @@ use crate::data::client::Requester;
 use crate::data::context::{Context, refusal_of};
 use crate::data::store::{JournalId, is_sliced};
 use crate::lsm;
-use crate::message::{Ballot, Decline, JournalWord as Word, RefusedWhy, Step, StepId};
+use crate::message::{Ballot, Decline, JournalMessage as Message, RefusedWhy, Step, StepId};
 use crate::quorum::Electorate;
 use crate::value::Transaction;
 use alloc::vec::Vec;
@@ -178,7 +178,7 @@ impl Journals {
                     id,
                     waiting.asker.from,
                     0,
-                    Word::StillHere { missing: Vec::new(), busy_ms: cx.busy_ms() },
+                    Message::HeartbeatAck { missing: Vec::new(), busy_ms: cx.busy_ms() },
                 );
             }
         }
@@ -230,7 +230,7 @@ impl Journals {
         let (decided, voters) = (flight.step.id, lead.voters.members().collect::<Members>());
         let follower = &mut self.live.get_mut(id).follower;
         follower.learn(decided, from, 0);
-        let floor = follower.floor;
+        let truncate_to = follower.truncate_to;
         let is_next = cx.store.journal(id).applied() == flight.step.before();
         if !is_next || self.apply(cx, id, &flight.step, lsm::Purpose::Removal).is_err() {
             // One ballot must never make two steps for one index.
@@ -238,7 +238,7 @@ impl Journals {
         }
         // The next step tells it too, but a read at a node that has just got its answer should not wait for that.
         for voter in voters.into_iter().filter(|voter| *voter != cx.me()).collect::<Members>() {
-            send(cx, id, voter, 0, Word::Decided { id: decided, floor });
+            send(cx, id, voter, 0, Message::Commit { id: decided, truncate_to });
         }
         self.finish_step(cx, id, flight);
     }

@@ -8,7 +8,7 @@ use super::{Asker, Journals, say};
 use crate::base::{MemberId, Members, Micros, VecMap, Writer};
 use crate::data::context::Context;
 use crate::data::store::{ByJournal, JournalId};
-use crate::message::{FeedHead, JournalWord as Word, Probed, StepChanges, StepId};
+use crate::message::{FeedHead, HeadQuery, JournalMessage as Message, StepChanges, StepId};
 use crate::value::{Change, key_in};
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
@@ -67,10 +67,10 @@ impl Backlog {
         steps.push_back(step);
     }
     /// A listener asks how far these journals go.
-    pub fn on_listen(&mut self, cx: &mut Context, asker: Asker, list: &[Probed]) {
+    pub fn on_listen(&mut self, cx: &mut Context, asker: Asker, list: &[HeadQuery]) {
         self.listeners.insert(asker.from, cx.now().mono);
         let mut heads = Vec::new();
-        for &Probed { partition, keyspace, since, .. } in list {
+        for &HeadQuery { partition, keyspace, since, .. } in list {
             let id = JournalId { partition, keyspace };
             let is_known =
                 cx.view().partition(partition).is_some() && cx.serves(partition) && cx.has_journals(keyspace);
@@ -80,7 +80,7 @@ impl Backlog {
                 heads.push(FeedHead { partition, keyspace, head, kept_after });
             }
         }
-        say(cx, asker, Word::FeedHeads(heads));
+        say(cx, asker, Message::FeedHeads(heads));
     }
 }
 
@@ -116,7 +116,7 @@ impl Journals {
         let (is_proposer, owners) = (step.id.name.member == cx.me().0, &cx.partition(id.partition).owners);
         let is_told = |member: &MemberId| *member == cx.me() || (is_proposer && !owners.contains(member));
         for from in self.backlog.listeners.keys().copied().filter(is_told).collect::<Members>() {
-            self.say_when_safe(cx, Asker { id, from, op: 0 }, Word::Changes(alloc::vec![step.clone()]));
+            self.say_when_safe(cx, Asker { id, from, op: 0 }, Message::Changes(alloc::vec![step.clone()]));
         }
         self.backlog.push(cx.now().mono, id, step);
     }
@@ -124,7 +124,7 @@ impl Journals {
     pub(super) fn on_missed(&mut self, cx: &mut Context, asker: Asker, after: u64) {
         let Some(steps) = self.backlog.steps.get(asker.id) else { return };
         if let Ok(first) = steps.binary_search_by_key(&after, |step| step.before.index) {
-            let word = Word::Changes(steps.range(first..).cloned().collect());
+            let word = Message::Changes(steps.range(first..).cloned().collect());
             self.say_when_safe(cx, asker, word);
         }
     }

@@ -13,7 +13,7 @@ use crate::data::store::{JournalId, Paging};
 use crate::data::timers::transfer_time;
 use crate::lsm::{self, Purpose};
 use crate::message::{
-    JournalHistory as History, JournalPage as Page, JournalWord as Word, OpId, RefusedWhy, Step, StepId,
+    JournalHistory as History, JournalMessage as Message, JournalPage as Page, OpId, RefusedWhy, Step, StepId,
 };
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};
@@ -39,7 +39,7 @@ pub(super) struct Follower {
     /// The latest step that is known to be decided, and a member that has applied it.
     wanted: Option<(StepId, MemberId)>,
     /// All owners have applied the steps up to here.
-    pub floor: u64,
+    pub truncate_to: u64,
     /// What other owners have said that they have applied.
     pub positions: SmallVec<[(MemberId, u64); 2]>,
     /// The partition's `since` under which all that was learned.
@@ -68,8 +68,8 @@ impl Follower {
     pub fn wanted(&self) -> StepId {
         self.wanted.map(|(id, _)| id).unwrap_or_default()
     }
-    pub fn learn(&mut self, decided: StepId, source: MemberId, floor: u64) {
-        self.floor = self.floor.max(floor);
+    pub fn learn(&mut self, decided: StepId, source: MemberId, truncate_to: u64) {
+        self.truncate_to = self.truncate_to.max(truncate_to);
         if decided > self.wanted() {
             self.wanted = Some((decided, source));
         }
@@ -108,9 +108,9 @@ impl Follower {
 /// Answers a fetch.
 pub(super) fn send_page(cx: &mut Context, asker: Asker, page: Result<Box<Page>, RefusedWhy>) {
     let word = match page {
-        Ok(page) if matches!(*page, Page::Steps(_)) => Word::Page(page, History::default()),
-        Ok(page) => Word::Page(page, cx.store.journal(asker.id).history()),
-        Err(why) => Word::Refused(why),
+        Ok(page) if matches!(*page, Page::Steps(_)) => Message::Page(page, History::default()),
+        Ok(page) => Message::Page(page, cx.store.journal(asker.id).history()),
+        Err(why) => Message::Refused(why),
     };
     say(cx, asker, word);
 }
@@ -155,7 +155,7 @@ impl Journals {
         self.fetch_count += 1;
         self.ops.insert(follower.fetch, Running::Fetch(id, source, now));
         cx.arm_timeout(PART, follower.fetch, FETCH_TIMEOUT);
-        send(cx, id, source, follower.fetch, Word::Fetch { from, cursor, bytes_max });
+        send(cx, id, source, follower.fetch, Message::Fetch { from, cursor, bytes_max });
     }
     /// At the source.
     pub(super) fn on_fetch(
@@ -167,10 +167,10 @@ impl Journals {
         bytes_max: u64,
     ) {
         if has_void_data(cx) {
-            return say(cx, asker, Word::Refused(RefusedWhy::Refilling));
+            return say(cx, asker, Message::Refused(RefusedWhy::Refilling));
         }
         if cx.store.journal(asker.id).state.summary.totals.bytes > bytes_max {
-            return say(cx, asker, Word::Refused(RefusedWhy::DiskFull));
+            return say(cx, asker, Message::Refused(RefusedWhy::DiskFull));
         }
         match cx.store.begin_page(asker.id, from, cursor.as_deref(), cx.page_limit()) {
             Ok((read, range)) => {
@@ -362,7 +362,7 @@ impl Journals {
                 self.step_soon(id);
             } else if follower.active_at + UNDECIDED_FOR <= now && follower.wanted.is_none() && !is_led {
                 follower.active_at = now;
-                self.nudge(cx, id, cx.store.journal(id).top());
+                self.nudge(cx, id, cx.store.journal(id).last_index());
             }
         }
     }

@@ -12,7 +12,7 @@ use crate::data::calls::{ReplyKind, StepFacts, Transactions};
 use crate::data::client::{Client, Page, PageEntry, Refusal, Reply, Requester};
 use crate::data::context::{Context, STILL_EVERY};
 use crate::data::store::JournalId;
-use crate::message::{JournalWord as Word, KeyRange, OpId};
+use crate::message::{JournalMessage as Message, KeyRange, OpId};
 use crate::value::{Answers, Kind, REQUEST_BYTES_MAX, hash_of};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -116,10 +116,10 @@ impl Journals {
         let (to, word) = match &forward.query {
             Query::List(range) => {
                 let to = owners.get(forward.tries as usize % owners.len().max(1));
-                (to.copied(), Word::List(*range))
+                (to.copied(), Message::List(*range))
             }
             Query::Read(transactions) => match owners.into_iter().find(|owner| *owner != cx.me()) {
-                Some(to) if forward.tries == 0 => (Some(to), Word::Read(transactions.to_vec())),
+                Some(to) if forward.tries == 0 => (Some(to), Message::Read(transactions.to_vec())),
                 _ => {
                     let asked = Asked { caller: forward.caller, transactions: transactions.clone() };
                     self.ops.remove(op);
@@ -144,12 +144,12 @@ impl Journals {
             self.tend_forward(cx, op);
         }
     }
-    pub(super) fn on_forwarded(&mut self, cx: &mut Context, asker: Asker, word: Word) {
+    pub(super) fn on_forwarded(&mut self, cx: &mut Context, asker: Asker, word: Message) {
         let Asker { id, from, op } = asker;
         let Some(Running::Forward(forward)) = self.ops.get(op) else { return };
         let Caller { client, reply_kind, .. } = forward.caller;
         match (word, &forward.query) {
-            (Word::Keys { entries, next, looked_at, .. }, Query::List(..)) => {
+            (Message::Keys { entries, next, looked_at, .. }, Query::List(..)) => {
                 let kind_in = |kind: Bytes| kind.first().and_then(|kind| Kind::of(*kind)).unwrap_or_default();
                 let entry =
                     |(key, kind): (Bytes, Bytes)| PageEntry { hash: hash_of(&key), key, kind: kind_in(kind) };
@@ -157,7 +157,7 @@ impl Journals {
                 self.ops.remove(op);
                 cx.reply(client, Reply::Page(Page { entries, next_hash: next, looked_at }));
             }
-            (Word::Answer { bytes, .. }, Query::Read(transactions)) => {
+            (Message::Answer { bytes, .. }, Query::Read(transactions)) => {
                 let Some(answers) = Answers::decode(&bytes).ok().filter(|it| !it.verdicts.is_empty()) else {
                     return;
                 };

@@ -11,7 +11,7 @@ use crate::data::context::Context;
 use crate::data::store::key::place_of;
 use crate::data::store::{HashPage, HashRange, JournalId, Paging, Record};
 use crate::lsm::ScanPage;
-use crate::message::{Ballot, JournalWord as Word, Step, Summary};
+use crate::message::{Ballot, JournalMessage as Message, Step, Summary};
 use crate::value::{Draft, NoRecords, Time, hash_of};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -63,7 +63,7 @@ pub(super) fn import_step(
 pub(super) fn send_registers(cx: &mut Context, asker: Asker, from: u32, page: ScanPage) {
     if cx.store.is_imported(asker.id) {
         let id = cx.store.head(asker.id).applied;
-        return say(cx, asker, Word::Decided { id, floor: 0 });
+        return say(cx, asker, Message::Commit { id, truncate_to: 0 });
     }
     let HashPage { entries, next } = page.into();
     let entries: Vec<_> =
@@ -72,7 +72,12 @@ pub(super) fn send_registers(cx: &mut Context, asker: Asker, from: u32, page: Sc
         say(
             cx,
             asker,
-            Word::Keys { from, next: next.map(|next| next.hash), looked_at: entries.len() as u32, entries },
+            Message::Keys {
+                from,
+                next: next.map(|next| next.hash),
+                looked_at: entries.len() as u32,
+                entries,
+            },
         );
     }
 }

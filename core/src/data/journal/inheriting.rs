@@ -12,7 +12,7 @@ use crate::base::{BTreeMap, Bug, Epoch, MemberId, Micros, PartitionId};
 use crate::data::context::Context;
 use crate::data::store::{JournalId, Until};
 use crate::lsm::Purpose;
-use crate::message::{JournalHistory as History, JournalWord as Word, OpId, RefusedWhy, StepId, Votes};
+use crate::message::{JournalHistory as History, JournalMessage as Message, OpId, RefusedWhy, StepId, Votes};
 use alloc::vec::Vec;
 
 /// After this an unanswered question is asked again.
@@ -143,11 +143,11 @@ impl Journals {
             || !(is_complete || cx.view().extension.is_merging(asker.id.partition))
             || has_void_data(cx)
         {
-            return say(cx, asker, Word::Refused(RefusedWhy::NotOwner));
+            return say(cx, asker, Message::Refused(RefusedWhy::NotOwner));
         }
         let votes = votes_of(cx, asker.id, after);
         let history = cx.store.journal(asker.id).history();
-        self.say_when_durable(cx, asker, Until::Synced, Word::Inheritance(votes, history));
+        self.say_when_durable(cx, asker, Until::Synced, Message::Inheritance(votes, history));
     }
     pub(super) fn on_inheritance(&mut self, cx: &mut Context, asker: Asker, votes: Votes, history: History) {
         let (id, Votes { promised, head, next, .. }) = (asker.id, votes);
@@ -168,7 +168,7 @@ impl Journals {
             return;
         }
         if heir.top.is_none_or(|top| heir.after < top) {
-            let top = *heir.top.get_or_insert(head.top);
+            let top = *heir.top.get_or_insert(head.last_index);
             // It stores the step without voting for it, so its promises stand.
             let next = next.filter(|(_, step)| step.id.index <= top);
             if let Some((ballot, step)) =
@@ -190,5 +190,5 @@ fn ask(cx: &mut Context, id: JournalId, source: MemberId, heir: &mut Heir) {
     // An answer to an earlier question for the same step is as good.
     let op = if heir.asked.2 == 0 { cx.op_id() } else { heir.asked.0 };
     heir.asked = (op, cx.now().mono, heir.asked.2 + 1);
-    send(cx, id, source, op, Word::Inherit { after: heir.after });
+    send(cx, id, source, op, Message::Inherit { after: heir.after });
 }

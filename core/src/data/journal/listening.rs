@@ -11,7 +11,7 @@ use crate::base::{Bug, MemberId, Micros, VecMap};
 use crate::data::context::{Context, Lane};
 use crate::data::io::{Feed, Output};
 use crate::data::store::{ByJournal, JournalId};
-use crate::message::{FeedHead, JournalWord as Word, Probed, StepChanges, StepId};
+use crate::message::{FeedHead, HeadQuery, JournalMessage as Message, StepChanges, StepId};
 use alloc::vec::Vec;
 
 const POLL_EVERY: Micros = Micros::from_millis(500);
@@ -68,7 +68,7 @@ impl Cursor {
     fn ask_for_missed(&mut self, cx: &mut Context, owner: Asker) {
         let after = self.position.index;
         if self.missed.replace(after) != Some(after) {
-            say(cx, Asker { op: 0, ..owner }, Word::Missed { after });
+            say(cx, Asker { op: 0, ..owner }, Message::Missed { after });
         }
     }
     /// Whether a decided step is of another history than the position.
@@ -112,7 +112,7 @@ impl Listener {
         cx.out.push(Output::Feed(Feed::Broken));
     }
     fn poll(&mut self, cx: &mut Context) {
-        let (view, mut lists) = (cx.view().clone(), VecMap::<Lane, Vec<Probed>>::new());
+        let (view, mut lists) = (cx.view().clone(), VecMap::<Lane, Vec<HeadQuery>>::new());
         self.polled_at = cx.now().mono;
         for keyspace in view.topology.keyspaces.iter().map(|it| it.id).filter(|it| cx.is_strong(*it)) {
             for id in cx
@@ -124,7 +124,8 @@ impl Listener {
                 let (cursor, partition) = (self.cursors.get_mut(id), id.partition);
                 cursor.began_at.get_or_insert(self.polled_at);
                 (cursor.polled_index, cursor.missed) = (cursor.position.index, None);
-                let probed = Probed { number: 0, partition, keyspace, since: cx.partition(partition).since };
+                let probed =
+                    HeadQuery { number: 0, partition, keyspace, since: cx.partition(partition).since };
                 for owner in electorate(cx, partition).members() {
                     lists.entry(cx.sure_lane(owner, partition)).or_default().push(probed);
                 }
@@ -132,7 +133,7 @@ impl Listener {
         }
         for ((to, _), list) in lists {
             let id = JournalId { partition: list[0].partition, keyspace: list[0].keyspace };
-            send(cx, id, to, self.polled_at.0, Word::Listen(list));
+            send(cx, id, to, self.polled_at.0, Message::Listen(list));
         }
         self.begin_if_placed(cx);
     }
@@ -160,8 +161,9 @@ impl Listener {
             }
             let owner = cursor.owners.entry(asker.from).or_default();
             // Under load the newest answer is always ahead, so an older one stays until it is reached.
-            owner.ahead = owner.ahead.filter(|(top, _)| *top < head.top).or(Some((head.top, polled_at)));
-            owner.behind = (head.top < cursor.polled_index).then_some(polled_at);
+            owner.ahead =
+                owner.ahead.filter(|(top, _)| *top < head.last_index).or(Some((head.last_index, polled_at)));
+            owner.behind = (head.last_index < cursor.polled_index).then_some(polled_at);
             cursor.advance(if is_live { cursor.position } else { cursor.position.max(head.applied) });
             if (kept_after..head.applied.index).contains(&cursor.position.index) {
                 cursor.ask_for_missed(cx, Asker { id, ..asker });

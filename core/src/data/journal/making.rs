@@ -16,7 +16,7 @@ use crate::data::io::Tables;
 use crate::data::store::JournalId;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::Purpose;
-use crate::message::{Ask, Ballot, Step, StepId, StepParts, Summary};
+use crate::message::{Ballot, JournalRequest as Ask, Step, StepId, StepParts, Summary};
 use crate::value::{
     ANSWER_BYTES_MAX, Answers, Budget, Draft, EventClasses, Flushing, Interpreter, Meter, Quota, Records,
     Stop, Time, Totals, Transaction, Verdict, Version, WriteSet,

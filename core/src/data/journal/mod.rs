@@ -83,7 +83,7 @@ use super::pending::{Continuations, Ops, PartId, Token};
 use super::store::{ByJournal, JournalId, PageRange, PageRead, PageResult, Paging, ReadResult, Until};
 use super::timers::Timer;
 use crate::base::{MemberId, Members, Micros, Order, PartitionId, Random, VecMap};
-use crate::message::{JournalMessage, JournalWord as Word, KeyRange, OpId, RefusedWhy};
+use crate::message::{JournalMessage as Message, JournalPacket, KeyRange, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
 use crate::value::{Stop, Transaction};
@@ -147,7 +147,7 @@ enum AfterPage {
 
 #[derive(Debug, Clone)]
 enum AfterSync {
-    Say(Asker, Word, Until),
+    Say(Asker, Message, Until),
     /// `Refusal`: what the client hears if the write fails.
     Reply(Caller, Reply, Refusal, Until),
 }
@@ -270,78 +270,80 @@ impl Journals {
             Ok(()) => self.start_read(cx, id, asked),
         }
     }
-    pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: JournalMessage) {
+    pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: JournalPacket) {
         cx.on_heard(head.from, head.partition, &message);
         self.on_word(cx, head, message);
     }
-    fn on_word(&mut self, cx: &mut Context, head: Envelope, message: JournalMessage) {
-        let JournalMessage { op, since, keyspace, word, .. } = message;
+    fn on_word(&mut self, cx: &mut Context, head: Envelope, message: JournalPacket) {
+        let JournalPacket { op, since, keyspace, message: word, .. } = message;
         let asker = Asker { id: JournalId { partition: head.partition, keyspace }, from: head.from, op };
         cx.saw_epoch(head.from, since);
         match word {
-            Word::Still(list) => return self.on_still(cx, asker, list),
-            Word::StillHere { missing, .. } => return self.on_here(cx, asker, &missing),
-            Word::Piece { offset, total, bytes } => {
+            Message::Heartbeat(list) => return self.on_still(cx, asker, list),
+            Message::HeartbeatAck { missing, .. } => return self.on_here(cx, asker, &missing),
+            Message::Chunk { offset, total, bytes } => {
                 let whole = cx.on_piece((asker.from, asker.id), op, (offset as usize, total as usize), bytes);
                 return whole.into_iter().for_each(|message| self.on_word(cx, head, message));
             }
-            Word::PieceReceived { through } => {
+            Message::ChunkAck { through } => {
                 return cx.on_received(cx.lane(asker.from, head.partition), op, through);
             }
-            Word::Probe(list) => return rounds::on_probe(cx, asker, &list),
-            Word::Heads(heads) => return self.on_heads(cx, asker.from, op, heads),
-            Word::Listen(list) => return self.backlog.on_listen(cx, asker, &list),
-            Word::FeedHeads(heads) => return self.listener.on_heads(cx, asker, &heads),
-            Word::Missed { after } => return self.on_missed(cx, asker, after),
-            Word::Changes(steps) => return self.listener.on_changes(cx, asker, steps),
-            Word::Compare(digest) => return self.on_compare(cx, asker, digest),
-            Word::Positions { steps, wants_answer } => {
+            Message::ReadIndex(list) => return rounds::on_probe(cx, asker, &list),
+            Message::ReadIndexReply(heads) => return self.on_heads(cx, asker.from, op, heads),
+            Message::Listen(list) => return self.backlog.on_listen(cx, asker, &list),
+            Message::FeedHeads(heads) => return self.listener.on_heads(cx, asker, &heads),
+            Message::Missed { after } => return self.on_missed(cx, asker, after),
+            Message::Changes(steps) => return self.listener.on_changes(cx, asker, steps),
+            Message::Compare(digest) => return self.on_compare(cx, asker, digest),
+            Message::Positions { steps, wants_answer } => {
                 return self.on_positions(cx, asker, &steps, wants_answer);
             }
             // The sender knows a newer topology, and asks again.
             _ if !cx.has_journals(keyspace) => return,
-            Word::Answer { .. } | Word::Declined { .. } | Word::Keys { .. } if self.is_forward(op) => {
+            Message::Answer { .. } | Message::Declined { .. } | Message::Keys { .. }
+                if self.is_forward(op) =>
+            {
                 return self.on_forwarded(cx, asker, word);
             }
-            Word::Answer { attempt, bytes } => return self.on_answer(cx, asker, attempt, &bytes),
-            Word::Abandoned { stamp, numbers } => return self.on_abandoned(asker, stamp, numbers),
-            Word::Declined { attempt, why, may_be_done } => {
+            Message::Answer { attempt, bytes } => return self.on_answer(cx, asker, attempt, &bytes),
+            Message::Abandoned { stamp, numbers } => return self.on_abandoned(asker, stamp, numbers),
+            Message::Declined { attempt, why, may_be_done } => {
                 return self.on_declined(cx, asker, attempt, why, may_be_done);
             }
-            Word::Keys { from, entries, next, .. } => {
+            Message::Keys { from, entries, next, .. } => {
                 return self.on_registers(cx, asker, from, (entries, next));
             }
-            Word::Promise(votes) => return self.on_promise(cx, asker, *votes),
-            Word::Accepted { ballot, index, is_stored, applied } => {
+            Message::Promise(votes) => return self.on_promise(cx, asker, *votes),
+            Message::Accepted { ballot, index, is_stored, applied } => {
                 return self.on_accepted(cx, asker, (ballot, index), is_stored, applied);
             }
-            Word::Rejected { ballot, promised } => return self.on_rejected(cx, asker, ballot, promised),
-            Word::Refused(why) => return self.on_refused(cx, asker, why),
-            Word::Decided { id, floor } => return self.on_decided(cx, asker, id, floor),
-            Word::Fetch { from, cursor, bytes_max } => {
+            Message::Rejected { ballot, promised } => return self.on_rejected(cx, asker, ballot, promised),
+            Message::Refused(why) => return self.on_refused(cx, asker, why),
+            Message::Commit { id, truncate_to } => return self.on_decided(cx, asker, id, truncate_to),
+            Message::Fetch { from, cursor, bytes_max } => {
                 return self.on_fetch(cx, asker, from, cursor, bytes_max);
             }
-            Word::Page(page, history) => return self.on_fetched(cx, asker, *page, history),
-            Word::Watch { hash, kind } => {
+            Message::Page(page, history) => return self.on_fetched(cx, asker, *page, history),
+            Message::Watch { hash, kind } => {
                 return self.waiters.on_watch(cx, asker, hash, kind);
             }
-            Word::Wake { hash, kind, count } => {
+            Message::Wake { hash, kind, count } => {
                 return self.waiters.on_wake(cx, (asker.id, hash, kind), count);
             }
-            Word::Inherit { after } => return self.on_inherit(cx, asker, since, after),
-            Word::Inheritance(votes, history) => return self.on_inheritance(cx, asker, *votes, history),
+            Message::Inherit { after } => return self.on_inherit(cx, asker, since, after),
+            Message::Inheritance(votes, history) => return self.on_inheritance(cx, asker, *votes, history),
             _ => {}
         }
         match (word, voting::judge(cx, asker.id, since)) {
-            (Word::Ask(ask), judged) => self.on_ask(cx, asker, ask, judged),
-            (Word::Nudge { through }, Ok(())) => self.nudge_proposer(cx, asker.id, through),
-            (Word::Prepare { ballot, after }, Ok(())) => self.on_prepare(cx, asker, ballot, after),
-            (Word::Accept { ballot, step, is_recovered, floor }, Ok(())) => {
-                self.on_accept(cx, asker, (ballot, &step), is_recovered, floor);
+            (Message::Request(ask), judged) => self.on_ask(cx, asker, ask, judged),
+            (Message::Nudge { through }, Ok(())) => self.nudge_proposer(cx, asker.id, through),
+            (Message::Prepare { ballot, after }, Ok(())) => self.on_prepare(cx, asker, ballot, after),
+            (Message::Accept { ballot, step, is_recovered, truncate_to }, Ok(())) => {
+                self.on_accept(cx, asker, (ballot, &step), is_recovered, truncate_to);
             }
-            (Word::ListRegisters { from }, Ok(())) => self.on_list_registers(cx, asker, from),
-            (word @ (Word::Read(_) | Word::List(_)), judged) => self.on_query(cx, asker, word, judged),
-            (_, Err(why)) => say(cx, asker, Word::Refused(why)),
+            (Message::ListRegisters { from }, Ok(())) => self.on_list_registers(cx, asker, from),
+            (word @ (Message::Read(_) | Message::List(_)), judged) => self.on_query(cx, asker, word, judged),
+            (_, Err(why)) => say(cx, asker, Message::Refused(why)),
             (_, Ok(())) => {}
         }
     }
@@ -462,7 +464,7 @@ impl Journals {
         cx.read_page(range, paging, self.pages[lane].add(after));
     }
     /// Says something about applied records, once a crash cannot take them back.
-    fn say_when_safe(&mut self, cx: &mut Context, asker: Asker, word: Word) {
+    fn say_when_safe(&mut self, cx: &mut Context, asker: Asker, word: Message) {
         let until = cx.until(asker.id.keyspace);
         match cx.store.is_applied_safe(asker.id, until) {
             true => say(cx, asker, word),
@@ -470,7 +472,7 @@ impl Journals {
         }
     }
     /// Says something once all that is written now is that durable.
-    fn say_after(&mut self, cx: &mut Context, until: Until, asker: Asker, word: Word) {
+    fn say_after(&mut self, cx: &mut Context, until: Until, asker: Asker, word: Message) {
         cx.begin_waits(until.into(), 1);
         cx.store.wait(until, self.syncs.add(AfterSync::Say(asker, word, until)), None);
     }
@@ -480,7 +482,7 @@ impl Journals {
     }
     /// Asks that proposer to decide steps up to an index.
     fn nudge(&self, cx: &mut Context, id: JournalId, through: u64) {
-        self.proposer_of(cx, id).into_iter().for_each(|to| send(cx, id, to, 0, Word::Nudge { through }));
+        self.proposer_of(cx, id).into_iter().for_each(|to| send(cx, id, to, 0, Message::Nudge { through }));
     }
     /// In whose name this node asks. Another one after each start, for a stamp may have been lost with the power.
     fn actor(&self, cx: &Context) -> Actor {
@@ -517,7 +519,7 @@ impl Part for Journals {
         match self.syncs.take(token) {
             AfterSync::Say(asker, word, until) => {
                 cx.end_wait(until.into(), true);
-                say(cx, asker, if is_durable { word } else { Word::Refused(RefusedWhy::Storage) });
+                say(cx, asker, if is_durable { word } else { Message::Refused(RefusedWhy::Storage) });
             }
             AfterSync::Reply(caller, reply, _, until) if is_durable => {
                 cx.end_wait(until.into(), true);
@@ -561,11 +563,11 @@ impl Part for Journals {
     }
 }
 
-fn send(cx: &mut Context, id: JournalId, to: MemberId, op: OpId, word: Word) {
+fn send(cx: &mut Context, id: JournalId, to: MemberId, op: OpId, word: Message) {
     cx.send_word(id, to, op, word);
 }
 
-fn say(cx: &mut Context, asker: Asker, word: Word) {
+fn say(cx: &mut Context, asker: Asker, word: Message) {
     send(cx, asker.id, asker.from, asker.op, word);
 }
 

@@ -25,7 +25,7 @@ use crate::base::{Bug, Epoch, MemberId, Members, Micros};
 use crate::data::context::{Context, STILL_EVERY};
 use crate::data::store::JournalId;
 use crate::data::timers::transfer_time;
-use crate::message::{Ballot, Decline, JournalWord as Word, OpId, RefusedWhy, Votes};
+use crate::message::{Ballot, Decline, JournalMessage as Message, OpId, RefusedWhy, Votes};
 use crate::quorum::Electorate;
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -236,7 +236,7 @@ impl Journals {
     /// Another node proposes under a ballot that this one has seen.
     pub(super) fn give_way(&mut self, cx: &mut Context, id: JournalId, ballot: Ballot) {
         if self.live.get_mut(id).proposer.lead.as_ref().is_some_and(|lead| lead.ballot < ballot) {
-            self.give_up(cx, id, Decline::Elsewhere(MemberId(ballot.member)));
+            self.give_up(cx, id, Decline::NotLeader(MemberId(ballot.member)));
         }
     }
     pub(super) fn on_rejected(&mut self, cx: &mut Context, asker: Asker, ballot: Ballot, promised: Ballot) {
@@ -250,7 +250,7 @@ impl Journals {
     pub(super) fn on_displaced(&mut self, cx: &mut Context, id: JournalId, by: Ballot) {
         cx.observe(Hlc(by.round));
         self.live.get_mut(id).follower.led_by = Some((MemberId(by.member), cx.now().mono));
-        self.give_up(cx, id, Decline::Elsewhere(MemberId(by.member)));
+        self.give_up(cx, id, Decline::NotLeader(MemberId(by.member)));
     }
     /// A voter cannot answer now. It is asked again.
     pub(super) fn on_voter_refused(
@@ -418,19 +418,21 @@ impl Journals {
         let (ballot, mut again_after) = (lead.ballot, STILL_EVERY);
         let word = match &lead.phase {
             Phase::Ready | Phase::Making(_) => return,
-            Phase::Preparing(after, _) => Word::Prepare { ballot, after: *after },
-            Phase::Listing(_) => Word::ListRegisters { from: cx.store.journal(id).state.summary.import_from },
+            Phase::Preparing(after, _) => Message::Prepare { ballot, after: *after },
+            Phase::Listing(_) => {
+                Message::ListRegisters { from: cx.store.journal(id).state.summary.import_from }
+            }
             Phase::Voting(Flight { step, is_recovered, .. }) => {
                 again_after = again_after + transfer_time(Some(step.bytes()));
                 if lead.questions.is_empty() {
                     cx.trace_balloted(op, ballot, lead.step_count);
                 }
                 cx.trace_asked(op, to, false, None);
-                Word::Accept {
+                Message::Accept {
                     ballot,
                     step: step.clone(),
                     is_recovered: *is_recovered,
-                    floor: live.follower.floor,
+                    truncate_to: live.follower.truncate_to,
                 }
             }
         };
@@ -476,7 +478,7 @@ impl Journals {
             return;
         }
         let counted = || promises.iter().filter(|(member, _)| lead.voters.counts(*member));
-        lead.top = counted().map(|(_, votes)| votes.head.top).max().unwrap_or(0);
+        lead.top = counted().map(|(_, votes)| votes.head.last_index).max().unwrap_or(0);
         lead.has_registers = counted().any(|(_, votes)| votes.head.has_registers);
         let is_behind = counted().any(|(_, votes)| votes.head.applied > applied)
             && !cx.has_bug(Bug::ProposerDoesNotCatchUp);

@@ -16,7 +16,7 @@ use crate::data::client::Refusal;
 use crate::data::context::Context;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::data::store::{HashPage, JournalId, PageRange, PageResult, Paging};
-use crate::message::{Decline, JournalWord as Word, KeyRange, OpId, RefusedWhy};
+use crate::message::{Decline, JournalMessage as Message, KeyRange, OpId, RefusedWhy};
 use crate::value::{Answers, BEHIND_KEYS, Held, Meter, Stop, Transaction, key_in, key_record};
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
@@ -98,17 +98,17 @@ impl Journals {
         &mut self,
         cx: &mut Context,
         asker: Asker,
-        word: Word,
+        word: Message,
         judged: Result<(), RefusedWhy>,
     ) {
         match (word, judged) {
             (_, Err(why)) => decline(cx, asker, why),
-            (Word::Read(all), _) if !all.is_empty() && !all.iter().any(Transaction::may_write) => {
+            (Message::Read(all), _) if !all.is_empty() && !all.iter().any(Transaction::may_write) => {
                 self.add_reader(asker.id, Reader::Peer(asker, all))
             }
             // A command of a later version counts as a write. A step refuses it.
-            (Word::Read(_), _) => decline(cx, asker, RefusedWhy::Overloaded),
-            (Word::List(keys), _) => self.add_reader(asker.id, Reader::List(asker, keys)),
+            (Message::Read(_), _) => decline(cx, asker, RefusedWhy::Overloaded),
+            (Message::List(keys), _) => self.add_reader(asker.id, Reader::List(asker, keys)),
             _ => {}
         }
     }
@@ -186,7 +186,7 @@ impl Journals {
             }
             (_, Reader::Peer(asker, _) | Reader::List(asker, ..)) => {
                 let bytes = Answers { time_ms, verdicts: verdicts.into_vec(), full: Vec::new() }.to_bytes();
-                self.say_when_safe(cx, asker, Word::Answer { attempt: 0, bytes });
+                self.say_when_safe(cx, asker, Message::Answer { attempt: 0, bytes });
             }
         }
     }
@@ -247,7 +247,7 @@ impl Journals {
             }
         }
         let (next, looked_at) = (page.next.map(|next| next.hash), page.entries.len() as u32);
-        self.say_when_safe(cx, asker, Word::Keys { from, entries, next, looked_at });
+        self.say_when_safe(cx, asker, Message::Keys { from, entries, next, looked_at });
     }
     /// The time of a client whose read waits for the disk may be over. It is not while the disk goes on.
     pub(super) fn expire_load(&mut self, cx: &mut Context, op: OpId) {
@@ -266,5 +266,5 @@ impl Journals {
 }
 
 fn decline(cx: &mut Context, asker: Asker, why: RefusedWhy) {
-    say(cx, asker, Word::Declined { attempt: 0, why: Decline::Refused(why), may_be_done: false });
+    say(cx, asker, Message::Declined { attempt: 0, why: Decline::Refused(why), may_be_done: false });
 }

@@ -13,7 +13,7 @@ use crate::data::client::Requester;
 use crate::data::context::{Context, Lane};
 use crate::data::io::Wanted;
 use crate::data::store::JournalId;
-use crate::message::{Head, JournalWord as Word, OpId, Probed, RefusedWhy};
+use crate::message::{Head, HeadQuery, JournalMessage as Message, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
@@ -49,7 +49,7 @@ struct Poll {
 }
 
 /// What a round is about to ask.
-type Probes = VecMap<Lane, Vec<Probed>>;
+type Probes = VecMap<Lane, Vec<HeadQuery>>;
 
 /// The usable voters, this node first and then the nearest.
 pub(super) fn nearest(cx: &Context, voters: impl Iterator<Item = MemberId>) -> Members {
@@ -91,7 +91,7 @@ impl Poll {
             if is_all || !self.voters.is_decided(|it| self.asked.contains(&it)) {
                 self.asked.push(owner);
                 cx.trace_asked(op + u64::from(number), owner, is_all, None);
-                let probed = Probed { number, partition, keyspace, since: cx.partition(partition).since };
+                let probed = HeadQuery { number, partition, keyspace, since: cx.partition(partition).since };
                 probes.entry(cx.sure_lane(owner, partition)).or_default().push(probed);
             }
         }
@@ -105,14 +105,14 @@ fn send_probes(cx: &mut Context, op: OpId, probes: Probes) {
             JournalId { partition: list[0].partition, keyspace: list[0].keyspace },
             to,
             op,
-            Word::Probe(list),
+            Message::ReadIndex(list),
         );
     }
 }
 
 /// Tells a peer how far these journals go.
-pub(super) fn on_probe(cx: &mut Context, asker: Asker, list: &[Probed]) {
-    let head_of = |&Probed { number, partition, keyspace, since }: &Probed| {
+pub(super) fn on_probe(cx: &mut Context, asker: Asker, list: &[HeadQuery]) {
+    let head_of = |&HeadQuery { number, partition, keyspace, since }: &HeadQuery| {
         cx.saw_epoch(asker.from, since);
         let (id, exists) = (JournalId { partition, keyspace }, cx.view().partition(partition).is_some());
         // The peer may know a newer topology, or an older number of shards.
@@ -121,7 +121,7 @@ pub(super) fn on_probe(cx: &mut Context, asker: Asker, list: &[Probed]) {
         (number, judged.map(|()| cx.store.head(id)))
     };
     let heads = list.iter().map(head_of).collect();
-    say(cx, asker, Word::Heads(heads));
+    say(cx, asker, Message::ReadIndexReply(heads));
 }
 
 impl Journals {
@@ -196,13 +196,15 @@ impl Journals {
         let Some(poll) = self.poll(name).filter(|poll| poll.tops.iter().all(|it| it.0 != from)) else {
             return;
         };
-        poll.tops
-            .push((from, if cx.has_bug(Bug::ReadIgnoresAccepted) { head.applied.index } else { head.top }));
+        poll.tops.push((
+            from,
+            if cx.has_bug(Bug::ReadIgnoresAccepted) { head.applied.index } else { head.last_index },
+        ));
         poll.has_registers |= head.has_registers;
         cx.trace_answered(
             op + u64::from(number),
             from,
-            if head.top == 0 { Answered::Absent } else { Answered::Cell },
+            if head.last_index == 0 { Answered::Absent } else { Answered::Cell },
         );
         let (id, through) = (poll.id, poll.least_through(cx));
         let is_new = core::mem::replace(&mut poll.through, through).is_none() && through.is_some();

@@ -1,7 +1,7 @@
 //! Scripts travel by their names. A proposer keeps the texts that it has been sent, and declines a request that names another one.
 
 use crate::base::BTreeMap;
-use crate::message::Ask;
+use crate::message::JournalRequest as Ask;
 use crate::value::{Command, Script, Transaction};
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;

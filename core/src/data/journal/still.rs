@@ -7,7 +7,7 @@ use super::{AfterPage, AfterSync, Asker, Journals, Running, say, send};
 use crate::base::{BTreeSet, KeyspaceId, MemberId, Micros, Order};
 use crate::data::context::{Context, Lane, STILL_EVERY, Still};
 use crate::data::store::JournalId;
-use crate::message::{Awaited, JournalWord as Word, OpId};
+use crate::message::{Awaited, JournalMessage as Message, OpId};
 use alloc::vec::Vec;
 
 /// Most questions of one list, and most journals at which the sender is at work. The others have their turn when these are over.
@@ -81,7 +81,7 @@ impl Journals {
             if !list.is_empty() {
                 cx.note_listed(lane, op, Micros(ENTRY_TIME.0 * list.len() as u64));
             }
-            send(cx, journal_of(lane), lane.0, op, Word::Still(list));
+            send(cx, journal_of(lane), lane.0, op, Message::Heartbeat(list));
         }
         for (_, op, id, _) in awaited {
             if matches!(self.ops.get(op), Some(Running::Fetch(_, source, _)) if cx.is_silent(*source, id.partition))
@@ -110,7 +110,7 @@ impl Journals {
             !self.live.get(id).is_some_and(|live| live.proposer.holds(from, op) || live.reads.holds(from, op))
                 && !held.get_or_insert_with(|| self.held_for(cx, asker)).contains(&op)
         });
-        say(cx, asker, Word::StillHere { missing: list, busy_ms: cx.busy_ms() });
+        say(cx, asker, Message::HeartbeatAck { missing: list, busy_ms: cx.busy_ms() });
     }
     /// The operations of a peer whose answers wait for the disk, for a round of reads, or for their turn to be sent.
     fn held_for(&self, cx: &Context, peer: Asker) -> BTreeSet<OpId> {

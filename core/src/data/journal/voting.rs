@@ -7,7 +7,7 @@ use crate::base::{Bug, Epoch};
 use crate::data::context::{Context, refusal_of};
 use crate::data::store::{JournalId, Until, is_sliced};
 use crate::lsm::Purpose;
-use crate::message::{Ballot, JournalWord as Word, RefusedWhy, Step, StepId, Votes};
+use crate::message::{Ballot, JournalMessage as Message, RefusedWhy, Step, StepId, Votes};
 use alloc::boxed::Box;
 
 const SHORT_STEP_BYTES: usize = 1 << 10;
@@ -47,7 +47,7 @@ pub(super) fn votes_of(cx: &mut Context, id: JournalId, after: u64) -> Box<Votes
 
 impl Journals {
     /// Sends a word once all that was written to its journal is that durable.
-    pub(super) fn say_when_durable(&mut self, cx: &mut Context, asker: Asker, until: Until, word: Word) {
+    pub(super) fn say_when_durable(&mut self, cx: &mut Context, asker: Asker, until: Until, word: Message) {
         if cx.store.is_journal_durable(asker.id, until) || cx.has_bug(Bug::VoteBeforeSync) {
             say(cx, asker, word);
         } else {
@@ -58,7 +58,7 @@ impl Journals {
     fn admits(&mut self, cx: &mut Context, asker: Asker, ballot: Ballot) -> bool {
         let promised = cx.store.journal(asker.id).state.promised;
         if ballot < promised {
-            say(cx, asker, Word::Rejected { ballot, promised });
+            say(cx, asker, Message::Rejected { ballot, promised });
             return false;
         }
         self.live.get_mut(asker.id).follower.led_by = Some((asker.from, cx.now().mono));
@@ -74,9 +74,9 @@ impl Journals {
         match cx.store.promise(asker.id, ballot) {
             Ok(()) => {
                 let votes = votes_of(cx, asker.id, after);
-                self.say_when_durable(cx, asker, Until::Synced, Word::Promise(votes));
+                self.say_when_durable(cx, asker, Until::Synced, Message::Promise(votes));
             }
-            Err(error) => say(cx, asker, Word::Refused(refusal_of(&error))),
+            Err(error) => say(cx, asker, Message::Refused(refusal_of(&error))),
         }
     }
     pub(super) fn on_accept(
@@ -85,16 +85,16 @@ impl Journals {
         asker: Asker,
         (ballot, step): (Ballot, &Step),
         is_recovered: bool,
-        floor: u64,
+        truncate_to: u64,
     ) {
         let (id, index) = (asker.id, step.id.index);
         // Only a proposer that has applied the step before this one proposes it.
-        self.on_decided(cx, asker, step.before(), floor);
+        self.on_decided(cx, asker, step.before(), truncate_to);
         if !cx.has_bug(Bug::PromiseBroken) && !self.admits(cx, asker, ballot) {
             return;
         }
         let applied = cx.store.head(id).applied;
-        let word = Word::Accepted { ballot, index, is_stored: index > applied.index, applied };
+        let word = Message::Accepted { ballot, index, is_stored: index > applied.index, applied };
         if index <= applied.index {
             return say(cx, asker, word);
         }
@@ -114,27 +114,27 @@ impl Journals {
             && is_sliced(step, cx.config().slice_changes)
             && cx.store.lacks_space_to_slice(step, purpose)
         {
-            return say(cx, asker, Word::Refused(RefusedWhy::DiskFull));
+            return say(cx, asker, Message::Refused(RefusedWhy::DiskFull));
         }
         match cx.store.accept(id, ballot, step, purpose) {
             Ok(()) => {
                 self.live.get_mut(id).follower.note_activity(cx);
                 self.say_when_durable(cx, asker, cx.until(id.keyspace), word);
             }
-            Err(error) => say(cx, asker, Word::Refused(refusal_of(&error))),
+            Err(error) => say(cx, asker, Message::Refused(refusal_of(&error))),
         }
     }
-    /// The asker has applied a step, so that is decided. All owners have applied those up to `floor`.
-    pub(super) fn on_decided(&mut self, cx: &mut Context, asker: Asker, decided: StepId, floor: u64) {
+    /// The asker has applied a step, so that is decided. All owners have applied those up to `truncate_to`.
+    pub(super) fn on_decided(&mut self, cx: &mut Context, asker: Asker, decided: StepId, truncate_to: u64) {
         // A merge first picks the branch to follow.
         if !cx.view().extension.is_merging(asker.id.partition) {
-            self.follow(cx, asker, decided, floor);
+            self.follow(cx, asker, decided, truncate_to);
         }
     }
-    pub(super) fn follow(&mut self, cx: &mut Context, asker: Asker, decided: StepId, floor: u64) {
+    pub(super) fn follow(&mut self, cx: &mut Context, asker: Asker, decided: StepId, truncate_to: u64) {
         if decided > cx.store.journal(asker.id).applied() && cx.owns(asker.id.partition) && !has_void_data(cx)
         {
-            self.live.get_mut(asker.id).follower.learn(decided, asker.from, floor);
+            self.live.get_mut(asker.id).follower.learn(decided, asker.from, truncate_to);
             self.catch_up(cx, asker.id);
         }
     }

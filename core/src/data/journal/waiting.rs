@@ -11,7 +11,7 @@ use crate::data::client::{Refusal, Reply, RequestId, Wait, Waiter};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::timers::Timer;
-use crate::message::JournalWord as Word;
+use crate::message::JournalMessage as Message;
 use crate::value::{Held, Kind, key_in};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -61,7 +61,7 @@ struct Queue {
 fn watch(cx: &mut Context, (id, hash, kind): Topic) -> Option<MemberId> {
     let owners = (!cx.owns(id.partition)).then(|| nearest(cx, electorate(cx, id.partition).members()))?;
     let owner = owners.into_iter().find(|owner| is_heard(cx, *owner, id.partition))?;
-    send(cx, id, owner, 0, Word::Watch { hash, kind });
+    send(cx, id, owner, 0, Message::Watch { hash, kind });
     Some(owner)
 }
 
@@ -167,7 +167,7 @@ impl Waiters {
 
     fn wake_everywhere(&mut self, cx: &mut Context, topic @ (id, hash, kind): Topic, count: u64) {
         for (member, _) in self.watchers.get(&topic).into_iter().flatten() {
-            send(cx, id, *member, 0, Word::Wake { hash, kind, count });
+            send(cx, id, *member, 0, Message::Wake { hash, kind, count });
         }
         self.on_wake(cx, topic, count);
     }

@@ -9,7 +9,7 @@ use crate::data::inspect::backup::BackupSource;
 use crate::data::inspect::picture::{self, Copies, HintCount, ShardPicture};
 use crate::data::io::{Counters, DiskReport, Snapshot};
 use crate::lsm::{self, BlockCache};
-use crate::message::JournalMessage;
+use crate::message::JournalPacket;
 use crate::message::TreeSums;
 use crate::storage::Storage;
 use crate::version::Hlc;
@@ -97,7 +97,7 @@ impl Shard {
     }
     /// Returns the journal messages that were sent since the last call. The first call switches that on.
     /// Unlike the outputs, they include those to this shard itself, and none is cut into pieces.
-    pub(crate) fn tap_journals(&mut self) -> Vec<(PartitionId, JournalMessage)> {
+    pub(crate) fn tap_journals(&mut self) -> Vec<(PartitionId, JournalPacket)> {
         self.cx.tap.replace(Vec::new()).unwrap_or_default()
     }
     /// What is in flight is bounded, and the engine's invariants hold.

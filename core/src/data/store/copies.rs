@@ -169,7 +169,7 @@ impl Store {
             return self.write_state(id, state, Purpose::Removal);
         }
         let end = side.applied.index.max(state.applied.index) + 1;
-        let steps = (state.applied.index + 1 - state.kept_count, end.min(journal.top() + 1));
+        let steps = (state.applied.index + 1 - state.kept_count, end.min(journal.last_index() + 1));
         let freed_bytes = state.summary.totals.bytes + state.kept_bytes;
         if state.summary.totals.keys > 0 {
             let (from, to) = records_range(id, state.copy);

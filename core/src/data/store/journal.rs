@@ -103,7 +103,7 @@ impl Journal {
         self.applying.as_ref().map_or(self.state.applied, |applying| applying.step.id)
     }
     /// The highest index that it has applied or accepted.
-    pub fn top(&self) -> u64 {
+    pub fn last_index(&self) -> u64 {
         // An iterator knows that it is empty without a look at the map's root, which would miss the CPU's caches.
         self.accepted.keys().next_back().copied().unwrap_or(self.state.applied.index)
     }

@@ -79,7 +79,11 @@ impl Store {
             }
         }
         let journal = self.journal(id);
-        Head { applied: journal.applied(), top: journal.top(), has_registers: self.has_registers(id) }
+        Head {
+            applied: journal.applied(),
+            last_index: journal.last_index(),
+            has_registers: self.has_registers(id),
+        }
     }
     /// Whether all that was written to a journal is that durable.
     pub fn is_journal_durable(&self, id: JournalId, until: Until) -> bool {
@@ -163,22 +167,22 @@ impl Store {
             && disk.space.is_some()
             && bytes > disk.reserve_bytes / BACKLOG_PART
     }
-    /// Applies the step after the last applied one, or ends it after its slices. Steps up to `floor` need not be kept. `is_lone`: no other owner has it.
+    /// Applies the step after the last applied one, or ends it after its slices. Steps up to `truncate_to` need not be kept. `is_lone`: no other owner has it.
     pub fn apply(
         &mut self,
         id: JournalId,
         step: &Step,
-        floor: u64,
+        truncate_to: u64,
         is_lone: bool,
         purpose: Purpose,
     ) -> Result<(), lsm::Error> {
         let (journal, index) = (self.journal(id), step.id.index);
-        let floor = journal.pinned.map_or(floor, |(needed, _)| floor.min(needed));
+        let truncate_to = journal.pinned.map_or(truncate_to, |(needed, _)| truncate_to.min(needed));
         let (mut state, held) =
             (journal.state.clone(), journal.accepted.get(&index).map(|(_, held)| held.id));
         let was_sliced = journal.applying.is_some();
-        let mut freed_bytes = step.freed_bytes + self.push_dropped(id, &mut state, floor);
-        if floor < index {
+        let mut freed_bytes = step.freed_bytes + self.push_dropped(id, &mut state, truncate_to);
+        if truncate_to < index {
             if held != Some(step.id) {
                 self.push_step(id, step.id.name, step);
             }
@@ -248,12 +252,12 @@ impl Store {
         self.hidden_bytes += set.freed_bytes;
         Ok(())
     }
-    /// Deletes the kept steps up to `floor`, unless a backup needs them.
-    pub fn drop_steps(&mut self, id: JournalId, floor: u64) {
+    /// Deletes the kept steps up to `truncate_to`, unless a backup needs them.
+    pub fn drop_steps(&mut self, id: JournalId, truncate_to: u64) {
         let journal = self.journal(id);
-        let floor = journal.pinned.map_or(floor, |(needed, _)| floor.min(needed));
+        let truncate_to = journal.pinned.map_or(truncate_to, |(needed, _)| truncate_to.min(needed));
         let (mut state, count) = (journal.state.clone(), journal.state.kept_count);
-        let freed_bytes = self.push_dropped(id, &mut state, floor);
+        let freed_bytes = self.push_dropped(id, &mut state, truncate_to);
         if state.kept_count < count && self.write_state(id, state, Purpose::Removal).is_ok() {
             self.hidden_bytes += freed_bytes;
         }
@@ -288,9 +292,9 @@ impl Store {
             kept.into_iter().rev().take_while(|(bytes, _)| bytes_max == 0 || *bytes >= most / 4)
         {
             let journal = self.journals.all.get_mut(id);
-            let floor = journal.applied().index - journal.state.kept_count / 2;
-            journal.pinned.iter_mut().for_each(|(needed, _)| *needed = floor.max(*needed));
-            self.drop_steps(id, floor);
+            let truncate_to = journal.applied().index - journal.state.kept_count / 2;
+            journal.pinned.iter_mut().for_each(|(needed, _)| *needed = truncate_to.max(*needed));
+            self.drop_steps(id, truncate_to);
             excess = excess.saturating_sub(bytes / 2);
             if excess == 0 {
                 return;
@@ -318,9 +322,9 @@ impl Store {
     }
 
     /// Returns how many bytes of tables that hides.
-    fn push_dropped(&mut self, id: JournalId, state: &mut State, floor: u64) -> u64 {
+    fn push_dropped(&mut self, id: JournalId, state: &mut State, truncate_to: u64) -> u64 {
         let first = state.applied.index + 1 - state.kept_count;
-        let count = (floor.min(state.applied.index) + 1).saturating_sub(first);
+        let count = (truncate_to.min(state.applied.index) + 1).saturating_sub(first);
         if count == 0 {
             return 0;
         }
@@ -350,7 +354,7 @@ impl Store {
         ballot.encode(&mut Writer(&mut record));
         record.extend_from_slice(step.bytes());
         // Most steps are deleted within moments, and their tombstones would start compactions of all levels.
-        match step.id.index > self.journal(id).top() {
+        match step.id.index > self.journal(id).last_index() {
             true => self.batch.create(&step_key(id, step.id.index), &record),
             false => self.batch.put(&step_key(id, step.id.index), &record, false),
         }

@@ -55,7 +55,7 @@ pub(super) fn config() -> Config {
         hint_bytes_max: 2 << 20,
         transaction_time: Micros::from_secs(5),
         step_bytes_max: crate::value::STEP_BYTES_MIN,
-        piece_bytes: 64 << 10,
+        chunk_bytes: 64 << 10,
         slice_changes: 4_096,
         flush_keys_max: 10_000,
         engine: Options::default(),

@@ -3,7 +3,7 @@
 use super::world::{PATIENCE, World};
 use crate::base::Micros;
 use crate::data::{Op, Refusal, Reply};
-use crate::message::{DataMessage, JournalWord as Word};
+use crate::message::{DataMessage, JournalMessage as Message};
 use crate::value::{Call, Item, Response};
 use alloc::vec::Vec;
 
@@ -98,7 +98,9 @@ fn large_reads_between_writes_share_a_step_and_only_they_fail_if_its_answer_is_l
     assert_eq!((replies.iter().filter_map(Reply::response).count(), step_count(&mut world)), (9, 2));
 
     world.holds_back = |sent| match &sent.message {
-        DataMessage::Journal(message) => matches!(message.word, Word::Answer { .. } | Word::Piece { .. }),
+        DataMessage::Journal(message) => {
+            matches!(message.message, Message::Answer { .. } | Message::Chunk { .. })
+        }
         _ => false,
     };
     let request = world.ask(at, 0, batch());

@@ -3,7 +3,7 @@
 use super::world::{Sent, World};
 use crate::base::{MemberId, Random};
 use crate::data::{Feed, Op, Reply};
-use crate::message::{DataMessage, JournalMessage, JournalWord as Word};
+use crate::message::{DataMessage, JournalMessage as Message, JournalPacket};
 use crate::value::{Call, Change, Transaction};
 use alloc::{boxed::Box, format, string::String, vec::Vec};
 
@@ -32,8 +32,8 @@ fn told(world: &World, member: u16) -> Vec<String> {
     .collect()
 }
 
-fn word(sent: &Sent) -> Option<&Word> {
-    if let DataMessage::Journal(JournalMessage { word, .. }) = &sent.message { Some(word) } else { None }
+fn message(sent: &Sent) -> Option<&Message> {
+    if let DataMessage::Journal(JournalPacket { message, .. }) = &sent.message { Some(message) } else { None }
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn each_change_is_told_once_and_in_order_although_messages_are_lost_and_the_prop
         late.append(&mut world.held_back);
         written.push(key);
     }
-    assert!(late.iter().any(|sent| matches!(word(sent), Some(Word::Changes(_)))));
+    assert!(late.iter().any(|sent| matches!(message(sent), Some(Message::Changes(_)))));
     world.let_go();
     world.run(1_500);
     world.held_back = late;
@@ -74,7 +74,7 @@ fn a_poll_finds_a_last_change_that_was_lost_and_the_feed_breaks_if_it_never_come
     let owners = world.place("a").1;
     let other = (0..4).find(|member| !owners.contains(member)).unwrap();
     for (key, lost_ms) in [("{a}1", 1_000), ("{a}2", 6_000)] {
-        world.holds_back = |sent| matches!(word(sent), Some(Word::Changes(_)));
+        world.holds_back = |sent| matches!(message(sent), Some(Message::Changes(_)));
         world.put(0, 0, key);
         world.run(lost_ms);
         world.holds_back = |_| false;
@@ -143,7 +143,7 @@ fn nothing_is_sent_once_nobody_listens() {
     let mut world = listening(4, 3);
     world.wants_feed = false;
     world.run(12_000);
-    world.holds_back = |sent| matches!(word(sent), Some(Word::Changes(_) | Word::Listen(_)));
+    world.holds_back = |sent| matches!(message(sent), Some(Message::Changes(_) | Message::Listen(_)));
     world.put(0, 0, "a");
     world.run(1_000);
     assert!(world.held_back.is_empty());

@@ -3,7 +3,7 @@
 use super::world::World;
 use crate::base::{Micros, Order};
 use crate::data::{Op, Refusal, Reply, version_of};
-use crate::message::{DataMessage, JournalWord as Word};
+use crate::message::{DataMessage, JournalMessage as Message};
 use crate::storage::Space;
 use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
@@ -107,7 +107,7 @@ fn few_imports_are_under_way_and_stuck_ones_keep_no_others_waiting() {
     let filled = count(keys.iter().map(|key| world.place(key).0).collect());
     let begun = |world: &World| count(world.held_back.iter().map(|sent| sent.partition).collect());
     // The members hear each other, and no import gets anywhere.
-    world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(it) if !matches!(it.word, Word::Still(_) | Word::StillHere { .. }));
+    world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(it) if !matches!(it.message, Message::Heartbeat(_) | Message::HeartbeatAck { .. }));
     world.set_journals(true);
     world.run(1_500);
     assert_eq!(begun(&world), 8);

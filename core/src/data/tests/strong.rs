@@ -3,7 +3,7 @@
 use super::world::{PATIENCE, World};
 use crate::base::{KeyspaceId, MemberId, Micros, Reader, Writer};
 use crate::data::{JournalId, Op, Refusal, Reply};
-use crate::message::{DataMessage, JournalMessage, JournalWord as Word};
+use crate::message::{DataMessage, JournalMessage as Message, JournalPacket};
 use crate::ring::Durability;
 use crate::value::{Call, Command, Response, Transaction};
 use alloc::format;
@@ -110,7 +110,7 @@ fn a_key_that_was_written_before_is_decided_in_one_round() {
     assert_eq!(count(&mut world, 0), 1);
     world.run(60_000);
     world.holds_back = |sent| {
-        matches!(&sent.message, DataMessage::Journal(JournalMessage { word: Word::Prepare { .. }, .. }))
+        matches!(&sent.message, DataMessage::Journal(JournalPacket { message: Message::Prepare { .. }, .. }))
     };
     assert_eq!([0, 1, 2].map(|at| count(&mut world, at)), [2, 3, 4]);
 }
@@ -179,7 +179,10 @@ fn a_step_that_only_one_owner_can_accept_holds_up_no_read() {
     let proposer = world.place("hits").1[0];
     world.holds_back = |sent| {
         sent.from != sent.to
-            && matches!(&sent.message, DataMessage::Journal(JournalMessage { word: Word::Accept { .. }, .. }))
+            && matches!(
+                &sent.message,
+                DataMessage::Journal(JournalPacket { message: Message::Accept { .. }, .. })
+            )
     };
     count_up(&mut world, proposer);
     world.run(10);
@@ -460,7 +463,7 @@ fn an_owner_among_a_hundred_members_soon_fetches_the_steps_that_it_has_missed() 
 #[test]
 fn a_hundred_nodes_that_ask_one_journal_get_their_lost_answers_again() {
     let mut world = World::strong(100, 3);
-    world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(message) if matches!(message.word, Word::Answer { .. }));
+    world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(message) if matches!(message.message, Message::Answer { .. }));
     let requests: Vec<u64> = (0..100).map(|at| world.ask(at, 0, call("incr", &[b"count"]))).collect();
     world.run(20);
     assert!(world.held_back.len() >= 99, "{}", world.held_back.len());

@@ -5,7 +5,7 @@ use super::{
     Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeSums, Write, WriteAnswer,
 };
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, Reader, Writer};
-use crate::message::journal::JournalMessage;
+use crate::message::journal::JournalPacket;
 use crate::version::{Actor, Dot, Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 impl DataMessage {
     /// Its first byte on the wire: add, never change.
     fn tag(&self) -> u8 {
-        if matches!(self, DataMessage::Journal(_)) { JournalMessage::TAG } else { self.kind() }
+        if matches!(self, DataMessage::Journal(_)) { JournalPacket::TAG } else { self.kind() }
     }
     /// Appends the message's bytes.
     pub fn encode(&self, bytes: &mut Vec<u8>) {
@@ -373,7 +373,7 @@ impl DataMessage {
                 }
                 DataMessage::SumsTold { op, sums }
             }
-            JournalMessage::TAG => DataMessage::Journal(JournalMessage::decode(r)?),
+            JournalPacket::TAG => DataMessage::Journal(JournalPacket::decode(r)?),
             _ => return Err(r.error("a known data message")),
         })
     }

@@ -1,8 +1,8 @@
 //! The bytes of the messages about journals. On the wire: add, never change.
 
 use super::{
-    Ask, Awaited, Decline, FeedHead, Head, History, JournalMessage, KeyRange, Page, Probed, Step,
-    StepChanges, StepId, Summary, Votes, Word,
+    Awaited, Decline, FeedHead, Head, HeadQuery, History, JournalPacket, KeyRange, Message, Page, Request,
+    Step, StepChanges, StepId, Summary, Votes,
 };
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::message::Ballot;
@@ -15,7 +15,7 @@ use bytes::Bytes;
 
 type Decoded<T> = Result<T, DecodeError>;
 
-impl JournalMessage {
+impl JournalPacket {
     /// Appends its bytes behind the first.
     pub(in crate::message) fn encode(&self, w: &mut Writer<'_>) {
         let tail = self.encode_head(w);
@@ -30,14 +30,14 @@ impl JournalMessage {
     fn encode_head(&self, w: &mut Writer<'_>) -> Option<&Bytes> {
         w.u64(self.op);
         w.varint(self.since.0);
-        w.raw(&[self.keyspace.0, self.shard_count << 1 | u8::from(self.is_unfit)]);
-        self.word.encode_head(w).inspect(|tail| w.varint(tail.len() as u64))
+        w.raw(&[self.keyspace.0, self.shard_count << 1 | u8::from(self.is_degraded)]);
+        self.message.encode_head(w).inspect(|tail| w.varint(tail.len() as u64))
     }
     /// Reads on behind the first byte, from bytes that may be anything.
-    pub fn decode(r: &mut Reader<'_>) -> Decoded<JournalMessage> {
+    pub fn decode(r: &mut Reader<'_>) -> Decoded<JournalPacket> {
         let (op, since, keyspace, sender) = (r.u64()?, Epoch(r.varint()?), KeyspaceId(r.u8()?), r.u8()?);
-        let (is_unfit, shard_count) = (sender & 1 != 0, sender >> 1);
-        Ok(JournalMessage { op, since, keyspace, is_unfit, shard_count, word: Word::decode(r)? })
+        let (is_degraded, shard_count) = (sender & 1 != 0, sender >> 1);
+        Ok(JournalPacket { op, since, keyspace, is_degraded, shard_count, message: Message::decode(r)? })
     }
 }
 
@@ -47,61 +47,61 @@ fn numbers(w: &mut Writer<'_>, tag: u8, numbers: &[u64]) {
     numbers.iter().for_each(|number| w.varint(*number));
 }
 
-impl Word {
+impl Message {
     /// Returns the bytes that follow behind their length, if it ends with such.
     fn encode_head(&self, w: &mut Writer<'_>) -> Option<&Bytes> {
         match self {
-            Word::Ask(ask) => {
+            Message::Request(request) => {
                 let [attempt, lifetime_ms, time_max_ms] =
-                    [ask.attempt, ask.lifetime_ms, ask.time_max_ms].map(u64::from);
-                numbers(w, 0, &[ask.actor.0, ask.stamp.0, attempt, lifetime_ms, time_max_ms]);
-                write_members(w, &ask.full);
-                write_members(w, &ask.passed_over);
-                write_numbers(w, &ask.abandoned);
-                write_pairs(w, &ask.scripts);
-                w.varint(ask.transactions.len() as u64);
-                ask.transactions.iter().for_each(|transaction| transaction.encode(w));
+                    [request.attempt, request.lifetime_ms, request.time_max_ms].map(u64::from);
+                numbers(w, 0, &[request.actor.0, request.stamp.0, attempt, lifetime_ms, time_max_ms]);
+                write_members(w, &request.full);
+                write_members(w, &request.passed_over);
+                write_numbers(w, &request.abandoned);
+                write_pairs(w, &request.scripts);
+                w.varint(request.transactions.len() as u64);
+                request.transactions.iter().for_each(|transaction| transaction.encode(w));
             }
-            Word::Abandoned { stamp, numbers: abandoned } => {
+            Message::Abandoned { stamp, numbers: abandoned } => {
                 numbers(w, 25, &[stamp.0]);
                 write_numbers(w, abandoned);
             }
-            Word::Still(awaited) => {
+            Message::Heartbeat(awaited) => {
                 w.u8(26);
                 write_awaited(w, awaited);
             }
-            Word::StillHere { missing, busy_ms } => {
+            Message::HeartbeatAck { missing, busy_ms } => {
                 numbers(w, 27, &[u64::from(*busy_ms)]);
                 write_awaited(w, missing);
             }
-            Word::Piece { offset, total, bytes } => {
+            Message::Chunk { offset, total, bytes } => {
                 numbers(w, 28, &[*offset, *total].map(u64::from));
                 return Some(bytes);
             }
-            Word::PieceReceived { through } => numbers(w, 29, &[u64::from(*through)]),
-            Word::Nudge { through } => numbers(w, 1, &[*through]),
-            Word::Read(all) => {
+            Message::ChunkAck { through } => numbers(w, 29, &[u64::from(*through)]),
+            Message::Nudge { through } => numbers(w, 1, &[*through]),
+            Message::Read(all) => {
                 match all.len() {
                     1 => w.u8(2),
                     count => numbers(w, 30, &[count as u64]),
                 }
                 all.iter().for_each(|transaction| transaction.encode(w));
             }
-            Word::List(range) => {
+            Message::List(range) => {
                 numbers(w, 3, &[range.from.into(), range.limit.into(), range.with_expired.into()])
             }
-            Word::Answer { attempt, bytes } => {
+            Message::Answer { attempt, bytes } => {
                 numbers(w, 4, &[u64::from(*attempt)]);
                 return Some(bytes);
             }
-            Word::Declined { attempt, why, may_be_done } => {
+            Message::Declined { attempt, why, may_be_done } => {
                 numbers(w, 5, &[u64::from(*attempt), u64::from(*may_be_done)]);
                 match why {
                     Decline::Refused(why) => {
                         w.u8(0);
                         refused(w, *why);
                     }
-                    Decline::Elsewhere(member) => numbers(w, 1, &[u64::from(member.0)]),
+                    Decline::NotLeader(member) => numbers(w, 1, &[u64::from(member.0)]),
                     Decline::TimedOut => w.u8(2),
                     Decline::Forgotten(stamp) => numbers(w, 3, &[stamp.0]),
                     Decline::AnswersLost => w.u8(4),
@@ -111,40 +111,40 @@ impl Word {
                     Decline::Prefers(member) => numbers(w, 8, &[u64::from(member.0)]),
                 }
             }
-            Word::Prepare { ballot, after } => {
+            Message::Prepare { ballot, after } => {
                 numbers(w, 6, &[*after]);
                 ballot.encode(w);
             }
-            Word::Promise(votes) => {
+            Message::Promise(votes) => {
                 w.u8(7);
                 return votes.encode_head(w);
             }
-            Word::Accept { ballot, step, is_recovered, floor } => {
-                numbers(w, 8, &[u64::from(*is_recovered), *floor]);
+            Message::Accept { ballot, step, is_recovered, truncate_to } => {
+                numbers(w, 8, &[u64::from(*is_recovered), *truncate_to]);
                 ballot.encode(w);
                 return Some(step.bytes());
             }
-            Word::Accepted { ballot, index, is_stored, applied } => {
+            Message::Accepted { ballot, index, is_stored, applied } => {
                 numbers(w, 9, &[*index, u64::from(*is_stored)]);
                 ballot.encode(w);
                 applied.encode(w);
             }
-            Word::Rejected { ballot, promised } => {
+            Message::Rejected { ballot, promised } => {
                 w.u8(10);
                 ballot.encode(w);
                 promised.encode(w);
             }
-            Word::Refused(why) => {
+            Message::Refused(why) => {
                 w.u8(11);
                 refused(w, *why);
             }
-            Word::Decided { id, floor } => {
-                numbers(w, 12, &[*floor]);
+            Message::Commit { id, truncate_to } => {
+                numbers(w, 12, &[*truncate_to]);
                 id.encode(w);
             }
-            Word::Watch { hash, kind } => numbers(w, 23, &[*hash, *kind as u64]),
-            Word::Wake { hash, kind, count } => numbers(w, 24, &[*hash, *kind as u64, *count]),
-            Word::FeedHeads(heads) => {
+            Message::Watch { hash, kind } => numbers(w, 23, &[*hash, *kind as u64]),
+            Message::Wake { hash, kind, count } => numbers(w, 24, &[*hash, *kind as u64, *count]),
+            Message::FeedHeads(heads) => {
                 numbers(w, 41, &[heads.len() as u64]);
                 for FeedHead { partition, keyspace, head, kept_after } in heads {
                     w.u16(partition.0);
@@ -153,8 +153,8 @@ impl Word {
                     w.varint(*kept_after);
                 }
             }
-            Word::Missed { after } => numbers(w, 42, &[*after]),
-            Word::Changes(steps) => {
+            Message::Missed { after } => numbers(w, 42, &[*after]),
+            Message::Changes(steps) => {
                 numbers(w, 43, &[steps.len() as u64]);
                 for StepChanges { before, id, bytes } in steps {
                     before.encode(w);
@@ -162,16 +162,16 @@ impl Word {
                     w.bytes(bytes);
                 }
             }
-            Word::Probe(list) | Word::Listen(list) => {
-                numbers(w, if matches!(self, Word::Probe(_)) { 13 } else { 40 }, &[list.len() as u64]);
-                for Probed { number, partition, keyspace, since } in list {
+            Message::ReadIndex(list) | Message::Listen(list) => {
+                numbers(w, if matches!(self, Message::ReadIndex(_)) { 13 } else { 40 }, &[list.len() as u64]);
+                for HeadQuery { number, partition, keyspace, since } in list {
                     w.varint(u64::from(*number));
                     w.u16(partition.0);
                     w.u8(keyspace.0);
                     w.varint(since.0);
                 }
             }
-            Word::Heads(heads) => {
+            Message::ReadIndexReply(heads) => {
                 numbers(w, 14, &[heads.len() as u64]);
                 for (number, head) in heads {
                     w.varint(u64::from(*number));
@@ -182,21 +182,21 @@ impl Word {
                     }
                 }
             }
-            Word::Fetch { from, cursor, bytes_max } => {
+            Message::Fetch { from, cursor, bytes_max } => {
                 numbers(w, 15, &[*bytes_max]);
                 from.encode(w);
                 write_cursor(w, cursor);
             }
-            Word::Page(page, history) => {
+            Message::Page(page, history) => {
                 w.u8(16);
                 history.encode(w);
                 return page.encode_head(w);
             }
-            Word::Compare(digest) => {
+            Message::Compare(digest) => {
                 w.u8(17);
                 w.u128(*digest);
             }
-            Word::Positions { steps, wants_answer } => {
+            Message::Positions { steps, wants_answer } => {
                 numbers(w, 18, &[u64::from(*wants_answer), steps.len() as u64]);
                 for (partition, keyspace, id) in steps {
                     w.u16(partition.0);
@@ -204,14 +204,14 @@ impl Word {
                     id.encode(w);
                 }
             }
-            Word::Inherit { after } => numbers(w, 19, &[*after]),
-            Word::Inheritance(votes, history) => {
+            Message::Inherit { after } => numbers(w, 19, &[*after]),
+            Message::Inheritance(votes, history) => {
                 w.u8(20);
                 history.encode(w);
                 return votes.encode_head(w);
             }
-            Word::ListRegisters { from } => numbers(w, 21, &[u64::from(*from)]),
-            Word::Keys { from, entries, next, looked_at } => {
+            Message::ListRegisters { from } => numbers(w, 21, &[u64::from(*from)]),
+            Message::Keys { from, entries, next, looked_at } => {
                 numbers(
                     w,
                     22,
@@ -222,7 +222,7 @@ impl Word {
         }
         None
     }
-    fn decode(r: &mut Reader<'_>) -> Decoded<Word> {
+    fn decode(r: &mut Reader<'_>) -> Decoded<Message> {
         Ok(match r.u8()? {
             0 => {
                 let (actor, stamp) = (Actor(r.varint()?), Hlc(r.varint()?));
@@ -230,7 +230,7 @@ impl Word {
                 let (full, passed_over) = (read_members(r)?, read_members(r)?);
                 let (abandoned, scripts) = (read_numbers(r)?, read_pairs(r)?);
                 let transactions = read_transactions(r)?.into();
-                Word::Ask(Box::new(Ask {
+                Message::Request(Box::new(Request {
                     actor,
                     stamp,
                     attempt,
@@ -243,25 +243,25 @@ impl Word {
                     transactions,
                 }))
             }
-            25 => Word::Abandoned { stamp: Hlc(r.varint()?), numbers: read_numbers(r)? },
-            26 => Word::Still(read_awaited(r)?),
-            27 => Word::StillHere { busy_ms: r.varint_u32()?, missing: read_awaited(r)? },
-            28 => Word::Piece { offset: r.varint_u32()?, total: r.varint_u32()?, bytes: r.owned()? },
-            29 => Word::PieceReceived { through: r.varint_u32()? },
-            1 => Word::Nudge { through: r.varint()? },
-            2 => Word::Read(alloc::vec![Transaction::decode(r)?]),
-            30 => Word::Read(read_transactions(r)?),
-            3 => Word::List(KeyRange {
+            25 => Message::Abandoned { stamp: Hlc(r.varint()?), numbers: read_numbers(r)? },
+            26 => Message::Heartbeat(read_awaited(r)?),
+            27 => Message::HeartbeatAck { busy_ms: r.varint_u32()?, missing: read_awaited(r)? },
+            28 => Message::Chunk { offset: r.varint_u32()?, total: r.varint_u32()?, bytes: r.owned()? },
+            29 => Message::ChunkAck { through: r.varint_u32()? },
+            1 => Message::Nudge { through: r.varint()? },
+            2 => Message::Read(alloc::vec![Transaction::decode(r)?]),
+            30 => Message::Read(read_transactions(r)?),
+            3 => Message::List(KeyRange {
                 from: r.varint_u32()?,
                 limit: r.varint_u32()?,
                 with_expired: r.u8()? != 0,
             }),
-            4 => Word::Answer { attempt: r.varint_u32()?, bytes: r.owned()? },
+            4 => Message::Answer { attempt: r.varint_u32()?, bytes: r.owned()? },
             5 => {
                 let (attempt, may_be_done) = (r.varint_u32()?, r.u8()? != 0);
                 let why = match r.u8()? {
                     0 => Decline::Refused(read_refused(r)?),
-                    1 => Decline::Elsewhere(MemberId(r.varint()? as u16)),
+                    1 => Decline::NotLeader(MemberId(r.varint()? as u16)),
                     2 => Decline::TimedOut,
                     3 => Decline::Forgotten(Hlc(r.varint()?)),
                     4 => Decline::AnswersLost,
@@ -271,25 +271,25 @@ impl Word {
                     8 => Decline::Prefers(MemberId(r.varint()? as u16)),
                     _ => return Err(r.error("a known refusal")),
                 };
-                Word::Declined { attempt, why, may_be_done }
+                Message::Declined { attempt, why, may_be_done }
             }
-            6 => Word::Prepare { after: r.varint()?, ballot: Ballot::decode(r)? },
-            7 => Word::Promise(Votes::decode(r)?),
-            8 => Word::Accept {
+            6 => Message::Prepare { after: r.varint()?, ballot: Ballot::decode(r)? },
+            7 => Message::Promise(Votes::decode(r)?),
+            8 => Message::Accept {
                 is_recovered: r.u8()? != 0,
-                floor: r.varint()?,
+                truncate_to: r.varint()?,
                 ballot: Ballot::decode(r)?,
                 step: read_step(r)?,
             },
-            9 => Word::Accepted {
+            9 => Message::Accepted {
                 index: r.varint()?,
                 is_stored: r.u8()? != 0,
                 ballot: Ballot::decode(r)?,
                 applied: StepId::decode(r)?,
             },
-            10 => Word::Rejected { ballot: Ballot::decode(r)?, promised: Ballot::decode(r)? },
-            11 => Word::Refused(read_refused(r)?),
-            12 => Word::Decided { floor: r.varint()?, id: StepId::decode(r)? },
+            10 => Message::Rejected { ballot: Ballot::decode(r)?, promised: Ballot::decode(r)? },
+            11 => Message::Refused(read_refused(r)?),
+            12 => Message::Commit { truncate_to: r.varint()?, id: StepId::decode(r)? },
             41 => {
                 let mut heads = Vec::new();
                 for _ in 0..r.count(8)? {
@@ -301,9 +301,9 @@ impl Word {
                         kept_after: r.varint()?,
                     });
                 }
-                Word::FeedHeads(heads)
+                Message::FeedHeads(heads)
             }
-            42 => Word::Missed { after: r.varint()? },
+            42 => Message::Missed { after: r.varint()? },
             43 => {
                 let mut steps = Vec::new();
                 for _ in 0..r.count(8)? {
@@ -313,16 +313,16 @@ impl Word {
                         bytes: r.owned()?,
                     });
                 }
-                Word::Changes(steps)
+                Message::Changes(steps)
             }
             tag @ (13 | 40) => {
                 let mut list = Vec::new();
                 for _ in 0..r.count(5)? {
                     let (number, partition, keyspace) =
                         (r.varint_u32()?, PartitionId(r.u16()?), KeyspaceId(r.u8()?));
-                    list.push(Probed { number, partition, keyspace, since: Epoch(r.varint()?) });
+                    list.push(HeadQuery { number, partition, keyspace, since: Epoch(r.varint()?) });
                 }
-                if tag == 13 { Word::Probe(list) } else { Word::Listen(list) }
+                if tag == 13 { Message::ReadIndex(list) } else { Message::Listen(list) }
             }
             14 => {
                 let mut heads = Vec::new();
@@ -332,37 +332,39 @@ impl Word {
                         if r.u8()? == 1 { Ok(Head::decode(r)?) } else { Err(read_refused(r)?) },
                     ));
                 }
-                Word::Heads(heads)
+                Message::ReadIndexReply(heads)
             }
-            15 => Word::Fetch { bytes_max: r.varint()?, from: StepId::decode(r)?, cursor: read_cursor(r)? },
+            15 => {
+                Message::Fetch { bytes_max: r.varint()?, from: StepId::decode(r)?, cursor: read_cursor(r)? }
+            }
             16 => {
                 let history = History::decode(r)?;
-                Word::Page(Box::new(Page::decode(r)?), history)
+                Message::Page(Box::new(Page::decode(r)?), history)
             }
-            17 => Word::Compare(r.u128()?),
+            17 => Message::Compare(r.u128()?),
             18 => {
                 let (wants_answer, mut steps) = (r.u8()? != 0, Vec::new());
                 for _ in 0..r.count(15)? {
                     steps.push((PartitionId(r.u16()?), KeyspaceId(r.u8()?), StepId::decode(r)?));
                 }
-                Word::Positions { steps, wants_answer }
+                Message::Positions { steps, wants_answer }
             }
-            19 => Word::Inherit { after: r.varint()? },
+            19 => Message::Inherit { after: r.varint()? },
             20 => {
                 let history = History::decode(r)?;
-                Word::Inheritance(Votes::decode(r)?, history)
+                Message::Inheritance(Votes::decode(r)?, history)
             }
-            21 => Word::ListRegisters { from: r.varint_u32()? },
+            21 => Message::ListRegisters { from: r.varint_u32()? },
             22 => {
                 let (from, next) = (r.varint_u32()?, r.varint()?.checked_sub(1).map(|next| next as u32));
-                Word::Keys { from, next, looked_at: r.varint_u32()?, entries: read_pairs(r)? }
+                Message::Keys { from, next, looked_at: r.varint_u32()?, entries: read_pairs(r)? }
             }
             tag @ (23 | 24) => {
                 let (hash, kind) = (r.varint()?, Kind::of(r.u8()?).ok_or(r.error("the type of a value"))?);
                 if tag == 23 {
-                    Word::Watch { hash, kind }
+                    Message::Watch { hash, kind }
                 } else {
-                    Word::Wake { hash, kind, count: r.varint()? }
+                    Message::Wake { hash, kind, count: r.varint()? }
                 }
             }
             _ => return Err(r.error("a message about a journal")),
@@ -373,12 +375,12 @@ impl Word {
 impl Head {
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
-        numbers(w, u8::from(self.has_registers), &[self.top]);
+        numbers(w, u8::from(self.has_registers), &[self.last_index]);
         self.applied.encode(w);
     }
     /// Reads what [`Head::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Decoded<Head> {
-        Ok(Head { has_registers: r.u8()? != 0, top: r.varint()?, applied: StepId::decode(r)? })
+        Ok(Head { has_registers: r.u8()? != 0, last_index: r.varint()?, applied: StepId::decode(r)? })
     }
 }
 

@@ -59,12 +59,12 @@ fn samples() -> Vec<DataMessage> {
         },
         &set,
     );
-    let head = Head { applied: id, top: 302, has_registers: true };
+    let head = Head { applied: id, last_index: 302, has_registers: true };
     let votes = |next| Box::new(Votes { promised: ballot, head, after: 300, next });
     let pairs = vec![(text("\x01hasha"), text("record"))];
     let awaited = vec![Awaited { partition: PartitionId(9), keyspace: KeyspaceId(1), op: 4, attempt: 2 }];
-    let mut words = vec![
-        Word::Ask(Box::new(Ask {
+    let mut messages = vec![
+        Message::Request(Box::new(Request {
             actor,
             stamp,
             attempt: 1,
@@ -76,35 +76,35 @@ fn samples() -> Vec<DataMessage> {
             scripts: vec![(text("e0"), text("return 1"))],
             transactions: [transaction()].into(),
         })),
-        Word::Abandoned { stamp, numbers: vec![3, 300] },
-        Word::Still(awaited.clone()),
-        Word::StillHere { missing: awaited, busy_ms: 200 },
-        Word::Piece { offset: 2, total: 9, bytes: text("part") },
-        Word::PieceReceived { through: 6 },
-        Word::Nudge { through: 5 },
-        Word::Read(vec![transaction()]),
-        Word::Read(vec![transaction(); 2]),
-        Word::List(KeyRange { from: 6, limit: 10, with_expired: true }),
-        Word::Answer { attempt: 1, bytes: text("answers") },
-        Word::Prepare { ballot, after: 4 },
-        Word::Promise(votes(Some((ballot, step.clone())))),
-        Word::Accept { ballot, step: step.clone(), is_recovered: true, floor: 2 },
-        Word::Accepted { ballot, index: 301, is_stored: true, applied: id },
-        Word::Rejected { ballot, promised: Ballot { round: 8, ..ballot } },
-        Word::Refused(RefusedWhy::DiskFull),
-        Word::Decided { id, floor: 3 },
-        Word::Probe(alloc::vec![Probed {
+        Message::Abandoned { stamp, numbers: vec![3, 300] },
+        Message::Heartbeat(awaited.clone()),
+        Message::HeartbeatAck { missing: awaited, busy_ms: 200 },
+        Message::Chunk { offset: 2, total: 9, bytes: text("part") },
+        Message::ChunkAck { through: 6 },
+        Message::Nudge { through: 5 },
+        Message::Read(vec![transaction()]),
+        Message::Read(vec![transaction(); 2]),
+        Message::List(KeyRange { from: 6, limit: 10, with_expired: true }),
+        Message::Answer { attempt: 1, bytes: text("answers") },
+        Message::Prepare { ballot, after: 4 },
+        Message::Promise(votes(Some((ballot, step.clone())))),
+        Message::Accept { ballot, step: step.clone(), is_recovered: true, truncate_to: 2 },
+        Message::Accepted { ballot, index: 301, is_stored: true, applied: id },
+        Message::Rejected { ballot, promised: Ballot { round: 8, ..ballot } },
+        Message::Refused(RefusedWhy::DiskFull),
+        Message::Commit { id, truncate_to: 3 },
+        Message::ReadIndex(alloc::vec![HeadQuery {
             number: 300,
             partition: PartitionId(2),
             keyspace: KeyspaceId(1),
             since: Epoch(7)
         }]),
-        Word::Heads(alloc::vec![(300, Ok(head)), (2, Err(RefusedWhy::NotOwner))]),
-        Word::Fetch { from: id, cursor: Some(text("")), bytes_max: u64::MAX },
-        Word::Fetch { from: id, cursor: None, bytes_max: 0 },
-        Word::Page(Box::new(Page::Steps(vec![step])), History::default()),
-        Word::Page(Box::new(Page::Gone), History::default().through(id)),
-        Word::Page(
+        Message::ReadIndexReply(alloc::vec![(300, Ok(head)), (2, Err(RefusedWhy::NotOwner))]),
+        Message::Fetch { from: id, cursor: Some(text("")), bytes_max: u64::MAX },
+        Message::Fetch { from: id, cursor: None, bytes_max: 0 },
+        Message::Page(Box::new(Page::Steps(vec![step])), History::default()),
+        Message::Page(Box::new(Page::Gone), History::default().through(id)),
+        Message::Page(
             Box::new(Page::Records {
                 first: id,
                 summary,
@@ -114,33 +114,33 @@ fn samples() -> Vec<DataMessage> {
             }),
             History::default().through(id),
         ),
-        Word::Compare(u128::MAX - 1),
-        Word::Positions { steps: vec![(PartitionId(9), KeyspaceId(1), id)], wants_answer: true },
-        Word::Watch { hash: u64::MAX, kind: Kind::List },
-        Word::Wake { hash: 3, kind: Kind::Stream, count: 2 },
-        Word::Listen(vec![Probed {
+        Message::Compare(u128::MAX - 1),
+        Message::Positions { steps: vec![(PartitionId(9), KeyspaceId(1), id)], wants_answer: true },
+        Message::Watch { hash: u64::MAX, kind: Kind::List },
+        Message::Wake { hash: 3, kind: Kind::Stream, count: 2 },
+        Message::Listen(vec![HeadQuery {
             number: 0,
             partition: PartitionId(9),
             keyspace: KeyspaceId(1),
             since: Epoch(2),
         }]),
-        Word::FeedHeads(vec![FeedHead {
+        Message::FeedHeads(vec![FeedHead {
             partition: PartitionId(9),
             keyspace: KeyspaceId(1),
             head: Head::default(),
             kept_after: 4,
         }]),
-        Word::Missed { after: 3 },
-        Word::Changes(vec![StepChanges { before: StepId::default(), id, bytes: text("changes") }]),
-        Word::Inherit { after: 3 },
-        Word::Inheritance(votes(None), History::default().through(StepId::default()).through(id)),
-        Word::ListRegisters { from: 2 },
-        Word::Keys { from: 2, entries: pairs, next: Some(0), looked_at: 1 },
+        Message::Missed { after: 3 },
+        Message::Changes(vec![StepChanges { before: StepId::default(), id, bytes: text("changes") }]),
+        Message::Inherit { after: 3 },
+        Message::Inheritance(votes(None), History::default().through(StepId::default()).through(id)),
+        Message::ListRegisters { from: 2 },
+        Message::Keys { from: 2, entries: pairs, next: Some(0), looked_at: 1 },
     ];
     let stale = Decline::Refused(RefusedWhy::StaleEpoch(Epoch(3)));
     let declines = [
         stale,
-        Decline::Elsewhere(MemberId(2)),
+        Decline::NotLeader(MemberId(2)),
         Decline::TimedOut,
         Decline::Forgotten(stamp),
         Decline::AnswersLost,
@@ -149,17 +149,17 @@ fn samples() -> Vec<DataMessage> {
         Decline::Prefers(MemberId(1)),
         Decline::LacksScript,
     ];
-    words.extend(declines.map(|why| Word::Declined { attempt: 2, why, may_be_done: true }));
-    words
+    messages.extend(declines.map(|why| Message::Declined { attempt: 2, why, may_be_done: true }));
+    messages
         .into_iter()
-        .map(|word| {
-            DataMessage::Journal(JournalMessage {
+        .map(|message| {
+            DataMessage::Journal(JournalPacket {
                 op: 9,
                 since: Epoch(4),
                 keyspace: KeyspaceId(1),
-                is_unfit: true,
+                is_degraded: true,
                 shard_count: 16,
-                word,
+                message,
             })
         })
         .collect()

@@ -16,7 +16,7 @@ use super::told::{Told, judge_false_alarm, may_cause_alarm};
 use crate::base::trace::{Kind, records};
 use crate::base::{Epoch, MemberId, Micros, PartitionId};
 use crate::control::Destination;
-use crate::message::{JournalMessage, PeerMessage};
+use crate::message::{JournalPacket, PeerMessage};
 use crate::node::Node;
 use crate::ring::Mode;
 use crate::sim::cluster::Cluster;
@@ -87,7 +87,7 @@ impl Checkers {
         cluster: &Cluster,
         findings: &mut Findings,
         at: NodeIndex,
-        messages: &[(PartitionId, JournalMessage)],
+        messages: &[(PartitionId, JournalPacket)],
     ) {
         let Some(view) = cluster.node(at).and_then(Node::view) else { return };
         for (partition, message) in messages {

@@ -16,7 +16,7 @@
 //! Source: Lamport, "Paxos Made Simple", §2.2 (P1a, P2b, P2c).
 
 use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId, VecMap, checksum};
-use crate::message::{Ballot, JournalMessage, JournalWord as Word, StepId, Votes};
+use crate::message::{Ballot, JournalMessage as Message, JournalPacket, StepId, Votes};
 use crate::ring::ClusterView;
 use alloc::{format, string::String, vec::Vec};
 
@@ -90,23 +90,23 @@ impl PaxosChecker {
         &mut self,
         view: &ClusterView,
         partition: PartitionId,
-        message: &JournalMessage,
+        message: &JournalPacket,
     ) -> Option<Verdict> {
         let journal = self.journals.entry((partition, message.keyspace)).or_default();
         let voters = || Electorate::of(view, partition, message.since);
-        Some(match &message.word {
-            Word::Prepare { .. } | Word::Accept { .. }
+        Some(match &message.message {
+            Message::Prepare { .. } | Message::Accept { .. }
                 if view.extension.is_merging(partition) && voters().is_some() =>
             {
                 Err("proposes before the partition is merged, so its voters may lack steps".into())
             }
-            Word::Accept { step, .. } if step.id < step.before() => Err(format!(
+            Message::Accept { step, .. } if step.id < step.before() => Err(format!(
                 "proposes {:?} after {:?}, so owners would take it for an old step",
                 step.id,
                 step.before()
             )),
             _ if self.is_loss_allowed => return None,
-            Word::Promise(votes) => {
+            Message::Promise(votes) => {
                 if voters().is_some_and(|voters| voters.is_sole_owner()) {
                     journal.recovered_alone.extend(votes.next.as_ref().map(|(_, step)| step.id));
                 }
@@ -114,7 +114,7 @@ impl PaxosChecker {
                     .on_promise(message.since, Promise::of(view.me, votes))
                     .and(journal.on_decided(votes.head.applied))
             }
-            Word::Accept { ballot, step, .. } => journal.on_proposal(Proposal {
+            Message::Accept { ballot, step, .. } => journal.on_proposal(Proposal {
                 ballot: *ballot,
                 step: step.id,
                 before: step.before(),
@@ -122,10 +122,10 @@ impl PaxosChecker {
                 voters: voters(),
                 accepted: Vec::new(),
             }),
-            Word::Accepted { ballot, index, is_stored: true, applied } => {
+            Message::Accepted { ballot, index, is_stored: true, applied } => {
                 journal.on_vote((view.me, message.since), *ballot, *index).and(journal.on_decided(*applied))
             }
-            Word::Accepted { applied: id, .. } | Word::Decided { id, .. } => journal.on_decided(*id),
+            Message::Accepted { applied: id, .. } | Message::Commit { id, .. } => journal.on_decided(*id),
             _ => return None,
         })
     }
@@ -249,7 +249,7 @@ impl Promise {
             from,
             ballot: votes.promised,
             applied_index: votes.head.applied.index,
-            last_index: votes.head.top,
+            last_index: votes.head.last_index,
             after: votes.after,
             reported,
         }

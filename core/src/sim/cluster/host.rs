@@ -214,7 +214,7 @@ impl Host {
                 transaction_time: Micros::from_secs(5),
                 step_bytes_max: crate::value::STEP_BYTES_MIN,
                 // Small ones, so that ordinary steps go in pieces and slices. Not in an interactive simulation.
-                piece_bytes: options
+                chunk_bytes: options
                     .events_max
                     .map_or(64 << 10, |_| [256, 64 << 10][(options.seed / 6 % 2) as usize]),
                 slice_changes: options

@@ -264,7 +264,7 @@ impl<'a, M: Members> Collector<'a, M> {
                 .journals
                 .get(&keyspace)
                 .map(|known| known.0)
-                .or(own().map(|(_, head, _)| head.top).max());
+                .or(own().map(|(_, head, _)| head.last_index).max());
             let applied = own().map(|(_, head, _)| head.applied.index).max().filter(|index| *index > 0);
             let top = if is_at_risk { applied } else { top };
             // Of a journal that has forked, the branch with the later ballot may be the shorter one.
