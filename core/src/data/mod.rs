@@ -6,6 +6,7 @@
 //! [`Shard`] owns the parts and routes to them. Each part has private state, and imports only those above it in this list:
 //!
 //! - `client`, `kept` and `io` are the values that go in and out; `pending` and `timers` hold what parts wait for;
+//! - `timing` has the durations of the journals and their transport;
 //! - `store` has the engine and what is derived from its content;
 //! - `context` is what all further parts get with each call: the time, the view, the store, and the way out;
 //! - `calls` turns requests to a strong keyspace into transactions, and their verdicts into replies;
@@ -24,6 +25,7 @@ mod kept;
 mod pending;
 mod throttle;
 mod timers;
+mod timing;
 
 mod store;
 
@@ -69,12 +71,13 @@ pub use io::{
     Config, Counters, DiskReport, Feed, Input, KeyCount, Output, Priority, Snapshot, StepJob, Tables,
     ToControl, Work, WorkDone, wanted_by, wanted_by_input,
 };
-pub use journal::{ABANDONED_AFTER, IN_PLACE_TIME, Tools};
+pub use journal::Tools;
 pub use kept::{KeptDone, KeptWrite, peek_kept};
 pub use shard::{Shard, ShardLock};
 pub use store::{Audit, JournalId, read_cell, version_of};
 pub use store::{BackedUp, BackupCheck, JournalBackup, Loader, OldShard, ShardFacts, ShardRecord};
 pub use throttle::Throttle;
+pub use timing::{ABANDONED_AFTER, IN_PLACE_TIME};
 
 #[cfg(test)]
 mod tests;

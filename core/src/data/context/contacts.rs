@@ -1,6 +1,6 @@
 //! Whether the peers of a shard's journals are silent. Slow is not silent: a peer that works answers the question `Still`.
 //!
-//! A peer is *overdue* if it owes an answer, and no message about any journal has come from it for [`QUIET`] and the round trip. It is
+//! A peer is *overdue* if it owes an answer, and no message about any journal has come from it for [`SILENT_AFTER`] and the round trip. It is
 //! *silent* if it is overdue, or calls itself unfit: its disk hangs, or this shard is overdue there. That mark is how a node that can send
 //! but not hear keeps others from waiting for it. A shard of the peer may stall alone, so each has a contact of its own.
 
@@ -10,25 +10,16 @@ use super::stalls::{DiskWait, Stalls};
 use crate::base::{BTreeMap, Bug, MemberId, Micros, PartitionId, ShardIndex};
 use crate::data::store::JournalId;
 use crate::data::timers::{Timer, transfer_time_of};
+use crate::data::timing::{
+    DEGRADED_GRACE, HEARTBEAT_DELAY_KEPT_FOR, HEARTBEAT_EVERY, OUTGOING_CHUNKS_KEPT_FOR, SILENT_AFTER,
+    TICK_EVERY,
+};
 use crate::message::{DataMessage, JournalMessage as Message, JournalPacket, OpId};
 use crate::ring::Liveness;
 use alloc::vec::Vec;
 
-/// After so long without a message, a peer that owes an answer is overdue.
-pub const QUIET: Micros = Micros::from_millis(200);
-/// A peer is asked `Still` after so long, and then so often.
-pub const STILL_EVERY: Micros = Micros::from_millis(40);
-/// How often that is looked at while anything is awaited.
-const TEND_EVERY: Micros = Micros::from_millis(20);
-/// A peer that is unfit only because this shard was paused stops saying so within this time.
-const UNFIT_FOR: Micros = Micros::from_millis(50);
-/// The pieces for a peer are dropped when it has been overdue for so long.
-const PIECES_KEPT_FOR: Micros = Micros::from_secs(2);
 /// A peer has a microsecond more for each so many bytes that it is sent, or that it has to store at once.
 const BYTES_IN_MICRO: u64 = 32;
-
-/// The time that a `Still` has taken counts for so long, and up to this much.
-const DELAY_KEPT_FOR: Micros = Micros::from_secs(2);
 
 /// A member, and the lowest partition that its shard shares with this one.
 pub type Lane = (MemberId, PartitionId);
@@ -123,7 +114,7 @@ impl Context {
     /// Whether a member that was heard then has not yet been quiet for too long.
     pub fn is_recent(&self, member: MemberId, partition: PartitionId, heard_at: Micros) -> bool {
         let waited = self.waited(member, heard_at);
-        waited < QUIET
+        waited < SILENT_AFTER
             || self.known_contact(member, partition).is_some_and(|it| waited < it.quiet_max(self.now.mono))
     }
 
@@ -145,7 +136,7 @@ impl Context {
             return self.is_disk_hung();
         }
         let is_silent = |contact: &Contact| {
-            contact.unfit_since.is_some_and(|since| self.waited(member, since) >= UNFIT_FOR)
+            contact.unfit_since.is_some_and(|since| self.waited(member, since) >= DEGRADED_GRACE)
                 || self.overdue(member, contact).is_some()
         };
         self.is_gone(member, partition) || self.known_contact(member, partition).is_some_and(is_silent)
@@ -156,7 +147,9 @@ impl Context {
         match self.known_contact(member, partition) {
             _ if member == self.me && !self.is_disk_hung() => self.now.mono,
             contact => contact.map_or(Micros(0), |it| {
-                (it.heard_at + (it.quiet_max(self.now.mono) - QUIET)).max(it.busy_until).min(self.now.mono)
+                (it.heard_at + (it.quiet_max(self.now.mono) - SILENT_AFTER))
+                    .max(it.busy_until)
+                    .min(self.now.mono)
             }),
         }
     }
@@ -191,7 +184,7 @@ impl Context {
                 if contact.asked_at.is_none() {
                     // A `Still` follows a question that has been open for that long.
                     let open_for = if matches!(message.message, Message::Heartbeat(_)) {
-                        STILL_EVERY
+                        HEARTBEAT_EVERY
                     } else {
                         Micros(0)
                     };
@@ -224,7 +217,8 @@ impl Context {
             }
             contact.listed.take_if(|listed| *listed <= message.op);
             if message.op != 0 && !message.is_degraded {
-                contact.delay = (now.since(Micros(message.op) + STILL_EVERY).min(DELAY_KEPT_FOR), now);
+                contact.delay =
+                    (now.since(Micros(message.op) + HEARTBEAT_EVERY).min(HEARTBEAT_DELAY_KEPT_FOR), now);
             }
         }
         if message.is_degraded {
@@ -238,18 +232,18 @@ impl Context {
     #[inline]
     pub fn tend_contacts_soon(&mut self) {
         if self.contacts.tend_at.is_none() {
-            self.contacts.tend_at = Some(self.now.mono + TEND_EVERY);
-            self.timers.set(self.now.mono + TEND_EVERY, Timer::Contacts);
+            self.contacts.tend_at = Some(self.now.mono + TICK_EVERY);
+            self.timers.set(self.now.mono + TICK_EVERY, Timer::Contacts);
         }
     }
     /// Time has passed. After a pause of its own, a shard reads its input before it calls anyone overdue.
     #[inline]
     pub(super) fn excuse_own_pause(&mut self) {
         let now = self.now.mono;
-        if self.contacts.tend_at.is_some_and(|at| at + STILL_EVERY < now) {
-            self.contacts.disk.excuse_until(now - Micros(QUIET.0 / 2));
+        if self.contacts.tend_at.is_some_and(|at| at + HEARTBEAT_EVERY < now) {
+            self.contacts.disk.excuse_until(now - Micros(SILENT_AFTER.0 / 2));
             for contact in self.contacts.all.values_mut() {
-                contact.excuse(now - Micros(QUIET.0 / 2));
+                contact.excuse(now - Micros(SILENT_AFTER.0 / 2));
                 contact.unfit_since = contact.unfit_since.map(|_| now);
             }
         }
@@ -274,12 +268,13 @@ impl Context {
                 self.contacts.all.remove(&lane);
                 continue;
             }
-            let is_in_doubt = contact.asked_at.is_some_and(|at| self.waited(member, at) >= STILL_EVERY)
+            let is_in_doubt = contact.asked_at.is_some_and(|at| self.waited(member, at) >= HEARTBEAT_EVERY)
                 || contact.unfit_since.is_some()
                 || contact.outgoing.is_busy();
             let is_due = (is_in_doubt || awaited.binary_search(&lane).is_ok())
-                && contact.still_at + STILL_EVERY <= now;
-            let is_lost = self.overdue(member, contact).is_some_and(|overdue| overdue >= PIECES_KEPT_FOR);
+                && contact.still_at + HEARTBEAT_EVERY <= now;
+            let is_lost =
+                self.overdue(member, contact).is_some_and(|overdue| overdue >= OUTGOING_CHUNKS_KEPT_FOR);
             if is_in_doubt || contact.asked_at.is_some() || contact.incoming.is_busy() {
                 self.tend_contacts_soon();
             }
@@ -309,7 +304,7 @@ impl Contact {
     /// For how long it may be quiet.
     fn quiet_max(&self, now: Micros) -> Micros {
         let (delay, measured_at) = self.delay;
-        QUIET + Micros(if now < measured_at + DELAY_KEPT_FOR { 2 * delay.0 } else { 0 })
+        SILENT_AFTER + Micros(if now < measured_at + HEARTBEAT_DELAY_KEPT_FOR { 2 * delay.0 } else { 0 })
     }
     fn excuse(&mut self, until: Micros) {
         self.excused_until = self.excused_until.max(until);

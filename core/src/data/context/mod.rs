@@ -17,7 +17,7 @@ mod trace;
 mod upkeep;
 mod wall_clock;
 
-pub use contacts::{Lane, QUIET, STILL_EVERY, Still};
+pub use contacts::{Lane, Still};
 pub use merging::{Ack, Origin, refusal_of};
 pub use stalls::DiskWait;
 

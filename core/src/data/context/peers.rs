@@ -3,6 +3,7 @@
 use super::Context;
 use crate::base::{MemberId, Micros, Order, PartitionId, VecMap, VecSet, compare};
 use crate::data::client::Refusal;
+use crate::data::timing::{HEDGE_FIRST, HEDGE_MAX, HEDGE_MIN, PEER_FULL_FOR, PEER_SLOW_FOR};
 use alloc::{format, string::String, vec::Vec};
 
 /// How fast each peer has answered lately: whom to ask first, and how long to wait before asking another too.
@@ -25,15 +26,6 @@ struct Peer {
     slow_until: Micros,
 }
 
-/// The delay before a second peer is asked, while nothing is known of the first.
-const HEDGE_FIRST: Micros = Micros::from_millis(20);
-const HEDGE_MIN: Micros = Micros::from_millis(3);
-const HEDGE_MAX: Micros = Micros::from_millis(50);
-/// How long a peer that missed its hedge ranks last.
-const SLOW_FOR: Micros = Micros::from_millis(500);
-/// How long a member's refusal is taken to say that its disk is still full.
-const FULL_FOR: Micros = Micros::from_secs(5);
-
 impl Peers {
     /// A peer answered after `took`.
     pub fn answered(&mut self, peer: MemberId, took: Micros) {
@@ -44,7 +36,7 @@ impl Peers {
     /// A peer was waited for in vain.
     pub fn missed(&mut self, peer: MemberId, now: Micros) {
         let known = self.known.entry(peer).or_insert(Peer { usual: HEDGE_FIRST, slow_until: now });
-        known.slow_until = now + SLOW_FOR;
+        known.slow_until = now + PEER_SLOW_FOR;
     }
     /// Whether it ranks last.
     pub fn is_slow(&self, peer: MemberId, now: Micros) -> bool {
@@ -58,7 +50,7 @@ impl Peers {
     /// A member has refused a write for lack of space.
     pub fn note_full(&mut self, member: MemberId, now: Micros) {
         self.full.retain(|(known, until)| *known != member && now < *until);
-        self.full.push((member, now + FULL_FOR));
+        self.full.push((member, now + PEER_FULL_FOR));
         self.was_full.insert(member);
     }
     /// A member has accepted a step that adds data.
@@ -140,7 +132,7 @@ mod tests {
         assert_eq!(peers.hedge_after(peer, Micros::from_millis(100)), Micros::from_millis(150) + HEDGE_MIN);
         peers.missed(peer, now);
         assert!(peers.is_slow(peer, now));
-        assert!(!peers.is_slow(peer, now + SLOW_FOR));
+        assert!(!peers.is_slow(peer, now + PEER_SLOW_FOR));
         peers.missed(peer, now);
         peers.answered(peer, Micros(200));
         assert!(!peers.is_slow(peer, now));

@@ -8,6 +8,7 @@ use super::Context;
 use super::contacts::Lane;
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, MemberId, Micros, PartitionId, Reader};
 use crate::data::store::JournalId;
+use crate::data::timing::INCOMING_CHUNKS_KEPT_FOR;
 use crate::message::{DataMessage, JournalMessage as Message, JournalPacket, OpId};
 use crate::value::{ANSWER_BYTES_MAX, REQUEST_BYTES_MAX};
 use alloc::{collections::VecDeque, vec::Vec};
@@ -22,8 +23,6 @@ const MESSAGE_BYTES_MAX: usize = REQUEST_BYTES_MAX as usize + ANSWER_BYTES_MAX a
 /// With more waiting for a peer, a message is dropped as if the network had lost it.
 const QUEUED_BYTES_MAX: usize = 128 << 20;
 const QUEUED_COUNT_MAX: usize = 4_096;
-/// Half a message is kept for so long.
-const KEPT_FOR: Micros = Micros::from_secs(5);
 
 /// What waits for one peer.
 #[derive(Debug, Clone, Default)]
@@ -72,7 +71,7 @@ impl Outgoing {
 
 impl Incoming {
     pub fn forget_old(&mut self, now: Micros) {
-        if self.is_busy() && self.heard_at + KEPT_FOR <= now {
+        if self.is_busy() && self.heard_at + INCOMING_CHUNKS_KEPT_FOR <= now {
             *self = Incoming::default();
         }
     }

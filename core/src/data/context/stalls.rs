@@ -1,11 +1,8 @@
 //! Whether the disk hangs for journals. A slow disk does not: the limit follows how long it has taken lately.
 
-use super::contacts::QUIET;
 use crate::base::Micros;
 use crate::data::store::Until;
-
-/// However slow a disk has been, it hangs after so long.
-const LIMIT_MAX: Micros = Micros::from_secs(5);
+use crate::data::timing::{DISK_HUNG_AFTER_MAX, SILENT_AFTER};
 
 /// What a request waits for. Each goes on by itself, so progress of one says nothing of another.
 #[derive(Debug, Clone, Copy)]
@@ -64,11 +61,14 @@ impl Stalls {
     }
     #[inline]
     pub fn hangs(&self, now: Micros) -> bool {
-        let limit =
-            |queue: &Queue| QUIET + Micros(4 * queue.recent.iter().max().map_or(0, |slowest| slowest.0));
+        let limit = |queue: &Queue| {
+            SILENT_AFTER + Micros(4 * queue.recent.iter().max().map_or(0, |slowest| slowest.0))
+        };
         self.queues.iter().any(|queue| {
             let since = queue.since.max(self.excused_until);
-            queue.count > 0 && since + QUIET < now && since + limit(queue).min(LIMIT_MAX) < now
+            queue.count > 0
+                && since + SILENT_AFTER < now
+                && since + limit(queue).min(DISK_HUNG_AFTER_MAX) < now
         })
     }
 }

@@ -2,30 +2,23 @@
 //!
 //! An owner takes a journal over only from a proposer that is silent, or that the asker has passed over.
 
-use super::line::wait_max;
 use super::loading::LOAD_COUNT_MAX;
 use super::making::REQUESTS_MAX;
-use super::proposing::{NUDGED_FOR, Phase, can_propose};
+use super::proposing::{Phase, can_propose};
 use super::{AfterRead, Asker, Journals, proposers, say};
 use crate::base::{Bug, MemberId, Micros};
 use crate::data::context::{Context, IN_FLIGHT_MAX};
 use crate::data::store::JournalId;
 use crate::data::timers::transfer_time;
+use crate::data::timing::{
+    HAND_BACK_AFTER, LEADER_BEHIND_MAX, NUDGED_FOR, REQUEST_KEPT_MIN, REQUEST_LATE_MAX, wait_max,
+};
 use crate::lsm;
 use crate::message::{Decline, JournalMessage as Message, JournalRequest as Ask, RefusedWhy};
 use crate::value::{Command, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
-
-/// How much later than its time is over a request is still taken. This node may not know yet how its clock differs from the stamp's.
-const LATE_MS_MAX: u64 = 4_000;
-/// A request is kept for at least so long after its node was last heard.
-const PATIENCE_MIN: Micros = Micros::from_millis(500);
-/// A proposer that has been behind for so long lets another owner try.
-const BEHIND_FOR: Micros = Micros::from_millis(150);
-/// A proposer that is not the first owner hands its journal back once no asker has passed an owner over for so long.
-const KEPT_FOR: Micros = Micros::from_secs(5);
 
 /// A node's request.
 #[derive(Debug, Clone)]
@@ -105,16 +98,19 @@ impl Journals {
         // A copy that sat in a paused process's socket must not come back as news.
         let (age_ms, lifetime_ms) = (cx.age_ms(asker.from, stamp), u64::from(ask.lifetime_ms));
         let judged = judged.and_then(|()| can_propose(cx, id));
-        let judged =
-            judged.and(if age_ms > lifetime_ms + LATE_MS_MAX { Err(RefusedWhy::Past) } else { Ok(()) });
+        let judged = judged.and(if age_ms > lifetime_ms + REQUEST_LATE_MAX.as_millis() {
+            Err(RefusedWhy::Past)
+        } else {
+            Ok(())
+        });
         let left = Micros::from_millis(lifetime_ms.saturating_sub(age_ms));
         let mut waiting = Waiting {
             asker,
             ask,
             came: now,
             // Its node may have renewed it while it was on its way.
-            deadline: now + left.max(Micros::from_millis(lifetime_ms).min(PATIENCE_MIN)),
-            patience: left.max(PATIENCE_MIN),
+            deadline: now + left.max(Micros::from_millis(lifetime_ms).min(REQUEST_KEPT_MIN)),
+            patience: left.max(REQUEST_KEPT_MIN),
             missing: 0,
             loads_left: LOAD_COUNT_MAX - 1,
             may_be_done: false,
@@ -219,7 +215,7 @@ impl Journals {
     pub(super) fn hand_back(&mut self, cx: &mut Context, id: JournalId) {
         let (now, is_working) = (cx.now().mono, self.working_proposer(cx, id) == Some(cx.me()));
         let proposer = &mut self.live.get_mut(id).proposer;
-        if is_working && now < proposer.needed_at + KEPT_FOR {
+        if is_working && now < proposer.needed_at + HAND_BACK_AFTER {
             return;
         }
         proposer.needed_at = now;
@@ -239,8 +235,9 @@ impl Journals {
         } else if !matches!(proposer.phase(), Some(Phase::Preparing(..))) {
             proposer.behind_since = None;
         }
-        let is_behind =
-            proposer.behind_since.is_some_and(|at| at + BEHIND_FOR + cx.longest_trip(id.partition) <= now);
+        let is_behind = proposer
+            .behind_since
+            .is_some_and(|at| at + LEADER_BEHIND_MAX + cx.longest_trip(id.partition) <= now);
         let job = if let Some(Phase::Making(job)) = proposer.phase() { Some(job.request) } else { None };
         let lacks_majority =
             job.is_none() && proposer.lead.as_ref().is_some_and(|lead| !lead.hears_majority(cx, id));

@@ -11,8 +11,12 @@ use crate::base::trace::{Answered, Ended};
 use crate::base::{Bug, MemberId, Members, Micros};
 use crate::data::calls::{ReplyKind, StepFacts};
 use crate::data::client::Refusal;
-use crate::data::context::{Context, QUIET, STILL_EVERY};
+use crate::data::context::Context;
 use crate::data::store::JournalId;
+use crate::data::timing::{
+    ABANDONED_AFTER, DECLINE_MARGIN, HEARTBEAT_EVERY, LEADER_HINT_FOR, LEADER_WORKS_AFTER,
+    REQUEST_BACKOFF_MAX, REQUEST_BACKOFF_MIN, SILENT_AFTER, TICK_EVERY,
+};
 use crate::message::{Decline, JournalMessage as Message, JournalRequest as Ask, RefusedWhy};
 use crate::value::{Answers, Effect, Transaction};
 use crate::version::{Hlc, Stamp};
@@ -20,21 +24,8 @@ use alloc::{boxed::Box, format, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-/// How often a request that waits looks at its proposer.
-const TEND_EVERY: Micros = Micros::from_millis(20);
-/// At most so long after all owners have declined it, they are asked again.
-const AGAIN_AFTER: Micros = Micros::from_millis(10);
 /// And longer by as much as its bytes take on a slow way.
 const BYTES_IN_MICRO: u64 = 8;
-/// A proposer gives up so much earlier than its clients, so that they hear why.
-const WORD_TAKES: Micros = Micros::from_millis(40);
-/// How long a proposer that is at work is asked first, and how long one that has declined is passed over.
-const NAMED_FOR: Micros = Micros::from_millis(300);
-/// A proposer that is still heard after so long has a majority: otherwise it would have given the request back.
-pub(super) const WORKS_AFTER: Micros = Micros::from_millis(300);
-/// Long work is dropped if its client has hung up, and it has not begun after so long. A client that has only closed its own side of
-/// the connection looks the same, and gets its answer from a node that is not busy.
-pub const ABANDONED_AFTER: Micros = Micros::from_millis(100);
 
 #[derive(Debug, Clone)]
 pub(super) struct Request {
@@ -116,7 +107,7 @@ impl Request {
                 State::Declined(
                     Decline::NotLeader(_) | Decline::LacksScript | Decline::Refused(RefusedWhy::Past),
                 ) => false,
-                State::Declined(_) => now < attempt.at + NAMED_FOR,
+                State::Declined(_) => now < attempt.at + LEADER_HINT_FOR,
                 State::Open | State::Lost => false,
             }
         })
@@ -155,7 +146,7 @@ impl Line {
         let Some(request) = &mut self.request else { return };
         for (_, to, at) in request.open() {
             let heard_at = cx.heard_at(to, id.partition);
-            if heard_at >= at + WORKS_AFTER + cx.trip_to(to) + cx.longest_trip(id.partition) {
+            if heard_at >= at + LEADER_WORKS_AFTER + cx.trip_to(to) + cx.longest_trip(id.partition) {
                 self.renewed_at = self.renewed_at.max(heard_at);
             }
         }
@@ -177,12 +168,13 @@ impl Journals {
             Some(_) => line.renew(cx, id),
         }
         let Some(request) = &mut line.request else { return };
-        request.next_at = now + if request.attempts.is_empty() { STILL_EVERY } else { TEND_EVERY };
+        request.next_at = now + if request.attempts.is_empty() { HEARTBEAT_EVERY } else { TICK_EVERY };
         cx.arm_hedge(PART, line.op, request.next_at);
         let mut usable = proposers(cx, id.partition);
         usable.retain(|member| !cx.is_silent(*member, id.partition));
         if cx.has_bug(Bug::OldRequestHandedOn) {
-            usable.retain(|member| request.open().all(|(_, to, at)| to != *member || now < at + QUIET));
+            usable
+                .retain(|member| request.open().all(|(_, to, at)| to != *member || now < at + SILENT_AFTER));
         }
         let is_busy = |to| cx.is_busy(to, id.partition) && !cx.is_silent(to, id.partition);
         let working = request.open().map(|it| it.1).filter(|to| usable.contains(to) || is_busy(*to)).last();
@@ -214,7 +206,8 @@ impl Journals {
             request.stamp = cx.next_hlc();
         }
         let age_ms = cx.wall_ms().saturating_sub(request.stamp.millis());
-        let lifetime_ms = (request.deadline().unwrap_or(now) - WORD_TAKES).since(now).as_millis() + age_ms;
+        let lifetime_ms =
+            (request.deadline().unwrap_or(now) - DECLINE_MARGIN).since(now).as_millis() + age_ms;
         let state = cx.partition(id.partition);
         let is_passed_over =
             |owner: &MemberId| *owner != to && (!usable.contains(owner) || request.is_unable(*owner, now));
@@ -248,7 +241,7 @@ impl Journals {
         let attempt = &mut request.attempts[attempt as usize];
         if attempt.state == State::Open {
             attempt.state = State::Lost;
-            self.live.get_mut(asker.id).line.named = Some((asker.from, cx.now().mono + NAMED_FOR));
+            self.live.get_mut(asker.id).line.named = Some((asker.from, cx.now().mono + LEADER_HINT_FOR));
             self.revise_request(cx, asker.id);
         }
     }
@@ -266,7 +259,7 @@ impl Journals {
         cx.trace_answered(op, from, Answered::Ack);
         let line = &mut self.live.get_mut(id).line;
         line.renewed_at = now;
-        line.named = line.named.filter(|(named, _)| *named == from).map(|_| (from, now + NAMED_FOR));
+        line.named = line.named.filter(|(named, _)| *named == from).map(|_| (from, now + LEADER_HINT_FOR));
         let Some(request) = self.end_request(cx, id, verdicts.len(), Ended::Done) else { return };
         let (acks, stamp) =
             (cx.votes_needed(id.partition), Some(Stamp { hlc: request.stamp, member: cx.me() }));
@@ -324,10 +317,13 @@ impl Journals {
         // Each owner is tried at once. After that the views that differ, or the proposers that compete, get a moment.
         let is_at_once =
             request.attempts.len() < cx.partition(id.partition).owners.len() || why == Decline::LacksScript;
-        let least = if why == Decline::Unable { TEND_EVERY } else { Micros(0) }
+        let least = if why == Decline::Unable { TICK_EVERY } else { Micros(0) }
             + Micros(request.bytes / BYTES_IN_MICRO);
-        request.next_at =
-            if is_at_once { now } else { now + least + Micros(cx.random.between(1_000, AGAIN_AFTER.0)) };
+        request.next_at = if is_at_once {
+            now
+        } else {
+            now + least + Micros(cx.random.between(REQUEST_BACKOFF_MIN.0, REQUEST_BACKOFF_MAX.0))
+        };
         cx.arm_hedge(PART, op, request.next_at);
         // A way that is slow would be no faster to another owner. But this one's clock may be why it is late again.
         let is_late_once = why == Decline::Refused(RefusedWhy::Past)
@@ -335,9 +331,11 @@ impl Journals {
                 == 1;
         let line = &mut self.live.get_mut(id).line;
         line.named = match why {
-            _ if is_late_once => Some((from, now + NAMED_FOR + least)),
-            Decline::NotLeader(named) | Decline::Prefers(named) => Some((named, now + NAMED_FOR + least)),
-            Decline::LacksScript => Some((from, now + NAMED_FOR)),
+            _ if is_late_once => Some((from, now + LEADER_HINT_FOR + least)),
+            Decline::NotLeader(named) | Decline::Prefers(named) => {
+                Some((named, now + LEADER_HINT_FOR + least))
+            }
+            Decline::LacksScript => Some((from, now + LEADER_HINT_FOR)),
             _ => line.named.filter(|(named, _)| *named != from),
         };
         self.tend_request(cx, id);

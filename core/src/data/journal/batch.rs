@@ -1,12 +1,12 @@
 //! Runs the transactions of one client without making a step, and turns verdicts into that client's reply.
 
-use super::making::IN_PLACE_TIME;
 use super::refusal_of;
 use crate::base::MemberId;
 use crate::data::calls::{ReplyKind, StepFacts};
 use crate::data::client::Reply;
 use crate::data::context::Context;
 use crate::data::store::JournalId;
+use crate::data::timing::IN_PLACE_TIME;
 use crate::lsm::TOUCH_COUNT;
 use crate::value::{Draft, Stop, Transaction, Verdict};
 use smallvec::SmallVec;

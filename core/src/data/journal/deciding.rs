@@ -2,13 +2,14 @@
 
 use super::admitting::Waiting;
 use super::making::purpose_of_vote;
-use super::proposing::{Lead, NUDGED_FOR, Phase, is_answering};
+use super::proposing::{Lead, Phase, is_answering};
 use super::{Asker, Journals, is_alone, send};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, MemberId, Members};
 use crate::data::client::Requester;
 use crate::data::context::{Context, refusal_of};
 use crate::data::store::{JournalId, is_sliced};
+use crate::data::timing::NUDGED_FOR;
 use crate::lsm;
 use crate::message::{Ballot, Decline, JournalMessage as Message, RefusedWhy, Step, StepId};
 use crate::quorum::Electorate;

@@ -5,11 +5,12 @@
 //! Writes evict by themselves when the sweeps fall behind, or when one partition has the whole size, as in a
 //! single keyspace. `value/draft/eviction.rs` removes the keys.
 
+use super::Journals;
 use super::expiring::{SWEEPS_MAX, time_of};
-use super::{IN_PLACE_TIME, Journals};
 use crate::base::{KeyspaceId, Micros, Order, Random};
 use crate::data::context::{CacheUse, Context};
 use crate::data::store::JournalId;
+use crate::data::timing::IN_PLACE_TIME;
 use crate::ring::{CacheLimits, EvictionPolicy};
 use crate::value::{Draft, Eviction, Quota, Totals};
 use alloc::vec::Vec;

@@ -5,10 +5,11 @@
 //! moves on. The proposer sweeps the index of keys that expire, and that of hashes whose fields do.
 
 use super::{AfterPage, Journals, electorate, is_alone};
-use crate::base::{Bug, Micros, PartitionId};
+use crate::base::{Bug, PartitionId};
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::{JournalId, PageRange, Paging, Stretch};
+use crate::data::timing::SWEEP_EVERY;
 use crate::lsm::ScanPage;
 use crate::ring::CLOCK_TOLERANCE_MS;
 use crate::value::{BEHIND_ENDS, BEHIND_FIELD_ENDS, Sweeping, Time, Totals, end_record, field_end_record};
@@ -17,8 +18,6 @@ use crate::value::{BEHIND_ENDS, BEHIND_FIELD_ENDS, Sweeping, Time, Totals, end_r
 const SWEPT_COUNT_MAX: u32 = 1_000;
 /// Most journals whose sweeps begin with one tick.
 pub(super) const SWEEPS_MAX: usize = 128;
-/// A journal in which keys keep expiring is swept so often.
-const SWEEP_EVERY: Micros = Micros::from_millis(1_000);
 
 /// What the slowest clock of all members shows that this node has heard from. For a node alone, its trusted time.
 fn slowest_ms(cx: &Context) -> u64 {

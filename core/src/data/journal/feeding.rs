@@ -8,6 +8,7 @@ use super::{Asker, Journals, say};
 use crate::base::{MemberId, Members, Micros, VecMap, Writer};
 use crate::data::context::Context;
 use crate::data::store::{ByJournal, JournalId};
+use crate::data::timing::FEED_BACKLOG_KEPT_FOR;
 use crate::message::{FeedHead, HeadQuery, JournalMessage as Message, StepChanges, StepId};
 use crate::value::{Change, key_in};
 use alloc::{collections::VecDeque, vec::Vec};
@@ -16,8 +17,6 @@ use bytes::Bytes;
 /// Stands for the changes of a step that has deleted keys without naming them, and ends the feed. No
 /// [`Change`] begins with this byte. On the wire since protocol 6.
 pub(super) const UNNAMED: &[u8] = &[u8::MAX];
-/// How long a node counts as a listener after its last poll, and how long changes are kept. A listener gives up before that.
-const KEPT_FOR: Micros = Micros::from_secs(6);
 /// Most memory for the changes of a shard, beside those of the last step.
 const KEPT_BYTES_MAX: usize = 8 << 20;
 /// Memory of a step beside its changes.
@@ -41,12 +40,13 @@ impl Backlog {
     }
     /// Regular work.
     pub fn tick(&mut self, now: Micros) {
-        self.listeners.retain(|_, polled_at| now < *polled_at + KEPT_FOR);
+        self.listeners.retain(|_, polled_at| now < *polled_at + FEED_BACKLOG_KEPT_FOR);
         if self.is_wanted() { self.trim(now) } else { *self = Backlog::default() }
     }
     fn trim(&mut self, now: Micros) {
-        while let Some((id, index, bytes, _)) =
-            self.order.pop_front_if(|(.., at)| self.bytes > KEPT_BYTES_MAX || *at + KEPT_FOR <= now)
+        while let Some((id, index, bytes, _)) = self
+            .order
+            .pop_front_if(|(.., at)| self.bytes > KEPT_BYTES_MAX || *at + FEED_BACKLOG_KEPT_FOR <= now)
         {
             let steps = self.steps.get_mut(id);
             steps.pop_front_if(|step| step.id.index == index);

@@ -11,6 +11,9 @@ use crate::base::{Epoch, MemberId, Micros};
 use crate::data::context::Context;
 use crate::data::store::{JournalId, Paging};
 use crate::data::timers::transfer_time;
+use crate::data::timing::{
+    ANSWERS_KEPT_FOR, FETCH_BACKOFF, FETCH_TIMEOUT, UNCOMMITTED_MAX, VOTE_WITHHELD_FOR,
+};
 use crate::lsm::{self, Purpose};
 use crate::message::{
     JournalHistory as History, JournalMessage as Message, JournalPage as Page, OpId, RefusedWhy, Step, StepId,
@@ -22,16 +25,6 @@ use smallvec::SmallVec;
 
 /// Journals that are fetched at once, beside those for which a request waits.
 const FETCH_COUNT_MAX: usize = 16;
-/// A fetch whose source is heard and sends nothing is given up after so long.
-const FETCH_TIMEOUT: Micros = Micros::from_secs(10);
-/// The pause after this node's disk has refused what was fetched.
-const REFUSED_FOR: Micros = Micros::from_millis(1_000);
-/// After so long without news, a step that was accepted and not applied is brought to an end.
-const UNDECIDED_FOR: Micros = Micros::from_millis(500);
-/// A step that is still proposed after so long has no majority without this owner.
-const NEEDED_AFTER: Micros = Micros::from_millis(300);
-/// How long the answers of an applied step are kept for a request that comes again. Large ones are kept for as long as they travel, too.
-const ANSWERS_KEPT_FOR: Micros = Micros::from_secs(5);
 
 /// What an owner knows of the progress of one journal.
 #[derive(Debug, Clone, Default)]
@@ -84,7 +77,7 @@ impl Follower {
         if self.withheld.0 != step {
             self.withheld = (step, now);
         }
-        self.withheld.1 + NEEDED_AFTER <= now
+        self.withheld.1 + VOTE_WITHHELD_FOR <= now
     }
     pub fn note_activity(&mut self, cx: &Context) {
         self.active_at = cx.now().mono;
@@ -191,7 +184,7 @@ impl Journals {
     pub(super) fn give_up_fetch(&mut self, cx: &mut Context, id: JournalId, is_too_large: bool) {
         let follower = self.end_fetch(id);
         if is_too_large {
-            follower.paused_until = cx.now().mono + REFUSED_FOR;
+            follower.paused_until = cx.now().mono + FETCH_BACKOFF;
         } else {
             follower.wanted = None;
         }
@@ -228,7 +221,7 @@ impl Journals {
                 let _ = cx.store.end_copy(id, false);
                 let follower = &mut self.live.get_mut(id).follower;
                 (follower.needs_copy, follower.paused_until) =
-                    (error == lsm::Error::NoSpace, cx.now().mono + REFUSED_FOR);
+                    (error == lsm::Error::NoSpace, cx.now().mono + FETCH_BACKOFF);
             }
         }
         self.on_applied(cx, id);
@@ -360,7 +353,7 @@ impl Journals {
             let follower = &mut self.live.get_mut(id).follower;
             if cx.store.journal(id).applying.is_some() {
                 self.step_soon(id);
-            } else if follower.active_at + UNDECIDED_FOR <= now && follower.wanted.is_none() && !is_led {
+            } else if follower.active_at + UNCOMMITTED_MAX <= now && follower.wanted.is_none() && !is_led {
                 follower.active_at = now;
                 self.nudge(cx, id, cx.store.journal(id).last_index());
             }

@@ -1,7 +1,6 @@
 //! Where the client is: has an owner run a read or list keys, if this node cannot. It waits for as long as that owner is heard. A read that
 //! the owner does not answer goes into a step, and a list is asked of the next owner.
 
-use super::asking::WORKS_AFTER;
 use super::batch::Replier;
 use super::line::{Asked, Caller};
 use super::rounds::nearest;
@@ -10,15 +9,13 @@ use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{MemberId, Micros};
 use crate::data::calls::{ReplyKind, StepFacts, Transactions};
 use crate::data::client::{Client, Page, PageEntry, Refusal, Reply, Requester};
-use crate::data::context::{Context, STILL_EVERY};
+use crate::data::context::Context;
 use crate::data::store::JournalId;
+use crate::data::timing::{HEARTBEAT_EVERY, LEADER_WORKS_AFTER, LIST_BACKOFF};
 use crate::message::{JournalMessage as Message, KeyRange, OpId};
 use crate::value::{Answers, Kind, REQUEST_BYTES_MAX, hash_of};
 use alloc::vec::Vec;
 use bytes::Bytes;
-
-/// So long after an owner has declined a list, the next one is asked.
-const AGAIN_AFTER: Micros = Micros::from_millis(5);
 
 /// A read that an owner is to run for this node.
 #[derive(Debug, Clone)]
@@ -48,7 +45,7 @@ impl Forward {
     fn renew(&mut self, cx: &Context) {
         if let Some((to, at)) = self.asked
             && let heard_at = cx.heard_at(to, self.id.partition)
-            && heard_at >= at + WORKS_AFTER + cx.trip_to(to)
+            && heard_at >= at + LEADER_WORKS_AFTER + cx.trip_to(to)
         {
             self.caller.renew(cx, heard_at);
         }
@@ -105,7 +102,7 @@ impl Journals {
         if now < forward.next_at {
             return;
         }
-        forward.next_at = now + STILL_EVERY;
+        forward.next_at = now + HEARTBEAT_EVERY;
         cx.arm_hedge(PART, op, forward.next_at);
         forward.renew(cx);
         if forward.asked.is_some_and(|(to, _)| !cx.is_silent(to, id.partition)) {
@@ -138,7 +135,7 @@ impl Journals {
         let Some(Running::Forward(forward)) = self.ops.get_mut(op) else { return };
         if forward.tries == tries {
             forward.renew(cx);
-            let pause = if matches!(forward.query, Query::Read(_)) { Micros(0) } else { AGAIN_AFTER };
+            let pause = if matches!(forward.query, Query::Read(_)) { Micros(0) } else { LIST_BACKOFF };
             (forward.asked, forward.next_at) = (None, cx.now().mono + pause);
             cx.arm_hedge(PART, op, forward.next_at);
             self.tend_forward(cx, op);

@@ -10,6 +10,7 @@ use crate::base::{BTreeMap, MemberId, Micros, Order};
 use crate::data::context::Context;
 use crate::data::store::key::place_of;
 use crate::data::store::{HashPage, HashRange, JournalId, Paging, Record};
+use crate::data::timing::IMPORT_TIMEOUT;
 use crate::lsm::ScanPage;
 use crate::message::{Ballot, JournalMessage as Message, Step, Summary};
 use crate::value::{Draft, NoRecords, Time, hash_of};
@@ -18,8 +19,6 @@ use bytes::Bytes;
 
 /// Most imports under way for which no request waits. So slow members import slowly, and have time left for their clients.
 const IMPORTS_MAX: usize = 8;
-/// After this an import no longer counts as under way, and takes its next turn after all the others.
-const IMPORT_TIMEOUT: Micros = Micros::from_secs(2);
 /// A step takes no keys of a further hash once it has so many bytes, or would pass them.
 const STEP_BYTES: u64 = 1 << 20;
 

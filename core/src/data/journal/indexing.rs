@@ -9,12 +9,10 @@ use crate::base::Micros;
 use crate::data::calls::ReplyKind;
 use crate::data::client::{Client, RequestId};
 use crate::data::context::Context;
+use crate::data::timing::INDEX_SLICE_TIME;
 use crate::lsm::DiskState;
 use crate::value::{Call, Response, Transaction, Verdict};
 use alloc::string::ToString;
-
-/// The request time of a slice, and the pause after one that has failed.
-const SLICE_TIME: Micros = Micros::from_secs(3);
 
 impl Journals {
     /// Asks for the next slice, unless one is under way or the disk has other work.
@@ -25,7 +23,7 @@ impl Journals {
         }
         let Some((id, key)) = cx.unindexed.pop_front() else { return };
         if cx.has_journals(id.keyspace) && cx.restriction(id.partition, true).is_none() {
-            self.indexes_at = now + SLICE_TIME;
+            self.indexes_at = now + INDEX_SLICE_TIME;
             let client = Client {
                 id: RequestId(u64::MAX),
                 keyspace: id.keyspace,

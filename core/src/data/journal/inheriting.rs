@@ -11,12 +11,11 @@ use super::{Asker, Journals, say, send};
 use crate::base::{BTreeMap, Bug, Epoch, MemberId, Micros, PartitionId};
 use crate::data::context::Context;
 use crate::data::store::{JournalId, Until};
+use crate::data::timing::{VOTE_TRANSFER_KEPT_FOR, VOTE_TRANSFER_RETRY_AFTER};
 use crate::lsm::Purpose;
 use crate::message::{JournalHistory as History, JournalMessage as Message, OpId, RefusedWhy, StepId, Votes};
 use alloc::vec::Vec;
 
-/// After this an unanswered question is asked again.
-const AGAIN_AFTER: Micros = Micros::from_millis(300);
 /// After so many in a row the source is given up.
 const TRIES_MAX: u32 = 5;
 
@@ -56,7 +55,7 @@ struct Heir {
 
 impl Heirs {
     pub fn forget_old(&mut self, cx: &Context) {
-        self.0.retain(|_, heir| cx.now().mono < heir.wanted_at + Micros::from_secs(2));
+        self.0.retain(|_, heir| cx.now().mono < heir.wanted_at + VOTE_TRANSFER_KEPT_FOR);
     }
 }
 
@@ -101,7 +100,8 @@ impl Journals {
                 }
                 inherited = Inherited::Open;
                 // Also while it fetches: if the source is gone, what it had applied may be gone too.
-                let is_late = heir.asked.1 + AGAIN_AFTER <= now && !cx.is_receiving(source, partition);
+                let is_late =
+                    heir.asked.1 + VOTE_TRANSFER_RETRY_AFTER <= now && !cx.is_receiving(source, partition);
                 if is_late || heir.asked.0 == 0 {
                     if heir.asked.2 >= TRIES_MAX {
                         self.heirs.0.remove(&(id, source));

@@ -15,6 +15,7 @@ use crate::data::calls::{ReplyKind, Transactions};
 use crate::data::client::{Client, Refusal, RequestId, Requester};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
+use crate::data::timing::{GATHER_MAX, wait_max};
 use crate::message::OpId;
 use crate::value::{REQUEST_BYTES_MAX, Transaction};
 use alloc::{collections::VecDeque, vec::Vec};
@@ -24,14 +25,7 @@ const TRANSACTIONS_MAX: usize = 1_000;
 const GATHERED_BYTES_MAX: u64 = 1 << 20;
 /// After a request with so many transactions the journal counts as busy.
 const BUSY_COUNT: usize = 8;
-/// The longest that the next request of a busy journal waits for more.
-const GATHER_MAX: Micros = Micros::from_millis(1);
 const WAITED_TOO_LONG: Refusal = Refusal::TryAgain("the requests for its partition before it took too long");
-
-/// The longest that work renews a request, if a transaction has that budget.
-pub(super) fn wait_max(transaction_time: Micros) -> Micros {
-    Micros(6 * transaction_time.0).max(Micros::from_secs(30))
-}
 
 /// A client that waits.
 #[derive(Debug, Clone, Copy)]

@@ -3,7 +3,7 @@
 //!
 //! The shard has a position in each journal, and takes only the step behind that. Twice a second it polls all owners for their highest
 //! index, and asks for what it has missed. Each decided step is at a majority. So a shard that has reached what a majority has answered
-//! has told every change that was acknowledged before that poll. If that proof is older than [`UNCONFIRMED_MAX`], the feed is broken.
+//! has told every change that was acknowledged before that poll. If that proof is older than [`FEED_UNCONFIRMED_MAX`], the feed is broken.
 
 use super::feeding::UNNAMED;
 use super::{Asker, electorate, is_unused, say, send};
@@ -11,14 +11,9 @@ use crate::base::{Bug, MemberId, Micros, VecMap};
 use crate::data::context::{Context, Lane};
 use crate::data::io::{Feed, Output};
 use crate::data::store::{ByJournal, JournalId};
+use crate::data::timing::{FEED_LINGER, FEED_POLL_EVERY, FEED_UNCONFIRMED_MAX};
 use crate::message::{FeedHead, HeadQuery, JournalMessage as Message, StepChanges, StepId};
 use alloc::vec::Vec;
-
-const POLL_EVERY: Micros = Micros::from_millis(500);
-/// The longest time for which a client may miss a change without knowing.
-const UNCONFIRMED_MAX: Micros = Micros::from_secs(5);
-/// The feed goes on for so long after it was last wanted, since clients reconnect.
-const LINGER: Micros = Micros::from_secs(5);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Listener {
@@ -91,17 +86,17 @@ impl Listener {
     /// Regular work.
     pub fn tick(&mut self, cx: &mut Context) {
         let (Some(wanted_at), now) = (self.wanted_at, cx.now().mono) else { return };
-        if now < self.polled_at + POLL_EVERY {
+        if now < self.polled_at + FEED_POLL_EVERY {
             return;
         }
-        let is_recent = |at: Micros| now < at + UNCONFIRMED_MAX;
+        let is_recent = |at: Micros| now < at + FEED_UNCONFIRMED_MAX;
         let is_sound = |(id, cursor): (JournalId, &Cursor)| {
             let is_confirmed = cursor.began_at.is_some_and(is_recent)
                 || cursor.has_majority(cx, id, &|it| is_recent(it.reached));
             // A keyspace that does not sync each write may lose steps with the power.
             is_confirmed && !cursor.has_majority(cx, id, &|it| it.behind == Some(self.polled_at))
         };
-        if now < wanted_at + LINGER && self.cursors.iter().all(is_sound) {
+        if now < wanted_at + FEED_LINGER && self.cursors.iter().all(is_sound) {
             self.poll(cx)
         } else {
             self.end(cx)

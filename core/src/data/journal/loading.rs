@@ -4,11 +4,11 @@
 //! memory, each is tried beforehand, and the first record that it misses is read.
 
 use super::making::Setting;
-use super::records::COLD_FOR;
 use super::{AfterRead, Journals};
 use crate::base::BTreeSet;
 use crate::data::context::{Context, DiskWait};
 use crate::data::store::{JournalId, Store};
+use crate::data::timing::COLD_FOR;
 use crate::value::{Entries, Records, Span, Stop, Transaction};
 use alloc::vec::Vec;
 use bytes::Bytes;

@@ -8,13 +8,13 @@ use super::deciding::Made;
 use super::evicting::{Upkeep, quota_of};
 use super::expiring::{sweep_page, time_of};
 use super::feeding::Backlog;
-use super::line::wait_max;
 use super::records::{Disk, Source};
 use crate::base::{Bug, KeyspaceId, Micros, PartitionId, Sabotage};
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::JournalId;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
+use crate::data::timing::{IN_JOB_TIME, IN_PLACE_TIME, TURN_TIME, wait_max};
 use crate::lsm::Purpose;
 use crate::message::{Ballot, JournalRequest as Ask, Step, StepId, StepParts, Summary};
 use crate::value::{
@@ -25,12 +25,6 @@ use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// A transaction that takes longer on a data thread is taken back, and begun again as a job.
-pub const IN_PLACE_TIME: Micros = Micros::from_millis(5);
-/// The same for a transaction of a job that is not its first. A job takes no further one after so long.
-const IN_JOB_TIME: Micros = Micros::from_millis(50);
-/// No step begins in a turn that has taken so long for them.
-const TURN_TIME: Micros = Micros::from_millis(10);
 /// Most requests that are remembered, one for each node. A node that has started again counts twice for a while.
 pub(super) const REQUESTS_MAX: usize = 256;
 /// With so many bytes of changes or answers a step takes no further transaction.

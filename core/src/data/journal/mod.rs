@@ -70,11 +70,10 @@ mod still;
 mod voting;
 mod waiting;
 
-pub use asking::ABANDONED_AFTER;
 pub use expiring::ended_range;
 pub use inheriting::Inherited;
 pub use job::run_job;
-pub use making::{IN_PLACE_TIME, Tools};
+pub use making::Tools;
 
 use super::calls::{is_of_slot, transactions_of};
 use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, Reply};

@@ -22,21 +22,16 @@ use super::voting::{has_void_data, judge};
 use super::{Asker, Journals, PART, Running, electorate, is_alone, is_heard, send};
 use crate::base::trace::Answered;
 use crate::base::{Bug, Epoch, MemberId, Members, Micros};
-use crate::data::context::{Context, STILL_EVERY};
+use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::timers::transfer_time;
+use crate::data::timing::{CLOCKS_AWAITED_FOR, HEARTBEAT_EVERY, NUDGED_FOR, TICK_EVERY};
 use crate::message::{Ballot, Decline, JournalMessage as Message, OpId, RefusedWhy, Votes};
 use crate::quorum::Electorate;
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
-/// How often a busy proposer looks at its requests and its voters.
-const TEND_EVERY: Micros = Micros::from_millis(20);
-/// How long a proposer works on what no client waits for.
-pub(super) const NUDGED_FOR: Micros = Micros::from_millis(1_000);
-/// How long a request that needs the time waits for the owners' clocks.
-const CLOCKS_WITHIN: Micros = Micros::from_millis(150);
 /// The nonce of a ballot differs in this bit if no other node was to vote under it.
 const SOLE_OWNER_BIT: u64 = 1;
 
@@ -217,7 +212,7 @@ impl Journals {
         let op = cx.op_id();
         self.ops.remove(core::mem::replace(&mut self.live.get_mut(id).proposer.op, op));
         self.ops.insert(op, Running::Proposer(id));
-        cx.arm_hedge(PART, op, cx.now().mono + TEND_EVERY);
+        cx.arm_hedge(PART, op, cx.now().mono + TICK_EVERY);
     }
     /// Has nothing to do for now.
     pub(super) fn rest(&mut self, id: JournalId) {
@@ -415,7 +410,7 @@ impl Journals {
     fn ask_voter(&mut self, cx: &mut Context, id: JournalId, to: MemberId) {
         let live = self.live.get_mut(id);
         let (op, Some(lead)) = (live.proposer.op, &mut live.proposer.lead) else { return };
-        let (ballot, mut again_after) = (lead.ballot, STILL_EVERY);
+        let (ballot, mut again_after) = (lead.ballot, HEARTBEAT_EVERY);
         let word = match &lead.phase {
             Phase::Ready | Phase::Making(_) => return,
             Phase::Preparing(after, _) => Message::Prepare { ballot, after: *after },
@@ -439,7 +434,7 @@ impl Journals {
         let earlier = lead.questions.iter().position(|it| it.to == to).map(|at| lead.questions.remove(at));
         let (count, is_refused) = earlier.map_or((0, false), |earlier| (earlier.count, earlier.is_refused));
         // A voter that keeps refusing is asked less often.
-        let wait = if count == 0 { STILL_EVERY } else { Micros(again_after.0 << (count - 1).min(2)) };
+        let wait = if count == 0 { HEARTBEAT_EVERY } else { Micros(again_after.0 << (count - 1).min(2)) };
         lead.question_count = lead.question_count.wrapping_add(1);
         let (number, doubted_at) = (lead.question_count, cx.now().mono + wait + cx.trip_to(to));
         lead.questions.push(Question { to, number, doubted_at, count: count + 1, is_refused });
@@ -548,7 +543,8 @@ impl Journals {
             return self.begin_phase(cx, id, Phase::Listing(Vec::new()));
         }
         let lacks_time = time_of(cx, id.partition).agreed_ms.is_none();
-        let waits_for_clocks = |it: &Waiting| now < it.came + CLOCKS_WITHIN && lacks_time && it.needs_time();
+        let waits_for_clocks =
+            |it: &Waiting| now < it.came + CLOCKS_AWAITED_FOR && lacks_time && it.needs_time();
         let mut ready: Vec<Waiting> =
             proposer.queue.extract_if(.., |it| it.missing == 0 && !waits_for_clocks(it)).collect();
         if ready.is_empty() && !is_nudged {
@@ -569,7 +565,7 @@ impl Journals {
     /// Time passes for a busy proposer.
     pub(super) fn tend_proposer(&mut self, cx: &mut Context, id: JournalId) {
         let (proposer, now) = (&mut self.live.get_mut(id).proposer, cx.now().mono);
-        cx.arm_hedge(PART, proposer.op, now + TEND_EVERY);
+        cx.arm_hedge(PART, proposer.op, now + TICK_EVERY);
         if let Some(Lead { phase: Phase::Voting(flight), voters, .. }) = &proposer.lead
             && flight.lacks_space(cx, voters)
             && proposer.is_importing(cx, id)

@@ -1,9 +1,10 @@
 //! The applied records of a journal, as a transaction reads them: on the shard's own thread, or from a job.
 
-use crate::base::{BTreeMap, Micros};
+use crate::base::BTreeMap;
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::JournalId;
+use crate::data::timing::COLD_FOR;
 use crate::lsm;
 use crate::value::{Entries, Position, Records, Span, Stop};
 use bytes::Bytes;
@@ -14,8 +15,6 @@ const LARGE_BYTES: usize = 16 << 10;
 const KEPT_BYTES_MAX: usize = 33 << 20;
 /// What a read of tables costs, in units of the budget.
 const READ_UNITS: u64 = 1_000;
-/// See [`Context::cold_until`].
-pub(super) const COLD_FOR: Micros = Micros::from_millis(500);
 /// See [`Context::unindexed`].
 const UNINDEXED_COUNT_MAX: usize = 64;
 

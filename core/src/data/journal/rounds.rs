@@ -13,13 +13,11 @@ use crate::data::client::Requester;
 use crate::data::context::{Context, Lane};
 use crate::data::io::Wanted;
 use crate::data::store::JournalId;
+use crate::data::timing::READ_INDEX_HEDGE_AFTER;
 use crate::message::{Head, HeadQuery, JournalMessage as Message, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
-
-/// After this the owners that were not asked are asked too, or the proposer is nudged. After the same again a round is given up.
-const PATIENCE: Micros = Micros::from_millis(40);
 
 /// Reads that wait for majorities, and then for steps.
 #[derive(Debug, Clone)]
@@ -155,7 +153,7 @@ impl Journals {
         }
         send_probes(cx, op, probes);
         let own = (0..).zip(&polls).map(|(number, poll)| (number, Ok(cx.store.head(poll.id)))).collect();
-        let (open_count, patience) = (polls.len(), PATIENCE + trip);
+        let (open_count, patience) = (polls.len(), READ_INDEX_HEDGE_AFTER + trip);
         self.ops.insert(op, Running::Round(Round { polls, open_count, is_late: false, patience, deadline }));
         cx.arm_hedge(PART, op, deadline.min(cx.now().mono + patience));
         self.on_heads(cx, me, op, own);

@@ -5,15 +5,14 @@
 use super::proposing::Phase;
 use super::{AfterPage, AfterSync, Asker, Journals, Running, say, send};
 use crate::base::{BTreeSet, KeyspaceId, MemberId, Micros, Order};
-use crate::data::context::{Context, Lane, STILL_EVERY, Still};
+use crate::data::context::{Context, Lane, Still};
 use crate::data::store::JournalId;
+use crate::data::timing::{HEARTBEAT_ENTRY_TIME, HEARTBEAT_EVERY};
 use crate::message::{Awaited, JournalMessage as Message, OpId};
 use alloc::vec::Vec;
 
 /// Most questions of one list, and most journals at which the sender is at work. The others have their turn when these are over.
 const LISTED_MAX: usize = 256;
-/// The next list follows so long after one for each entry of that. Lists then take 6 KB a second at most.
-const ENTRY_TIME: Micros = Micros::from_millis(2);
 
 impl Journals {
     /// Regular work while anything is awaited.
@@ -24,7 +23,7 @@ impl Journals {
             let mut add = |id: JournalId, to: MemberId, op: OpId, attempt: u32| {
                 awaited.push((cx.lane(to, id.partition), op, id, attempt));
             };
-            let is_late = |to: MemberId, at: Micros| to != cx.me() && cx.waited(to, at) >= STILL_EVERY;
+            let is_late = |to: MemberId, at: Micros| to != cx.me() && cx.waited(to, at) >= HEARTBEAT_EVERY;
             match running {
                 Running::Line(id) => {
                     let open = self
@@ -79,7 +78,7 @@ impl Journals {
             };
             let list: Vec<Awaited> = led.chain(asked).map(entry).collect();
             if !list.is_empty() {
-                cx.note_listed(lane, op, Micros(ENTRY_TIME.0 * list.len() as u64));
+                cx.note_listed(lane, op, Micros(HEARTBEAT_ENTRY_TIME.0 * list.len() as u64));
             }
             send(cx, journal_of(lane), lane.0, op, Message::Heartbeat(list));
         }
@@ -95,7 +94,7 @@ impl Journals {
     }
     pub(super) fn on_still(&mut self, cx: &mut Context, asker: Asker, mut list: Vec<Awaited>) {
         let (from, mut held) = (asker.from, None);
-        let next_at = cx.now().mono + Micros(ENTRY_TIME.0 * list.len() as u64);
+        let next_at = cx.now().mono + Micros(HEARTBEAT_ENTRY_TIME.0 * list.len() as u64);
         list.retain(|&Awaited { partition, keyspace, op, .. }| {
             let id = JournalId { partition, keyspace };
             if cx.view().partition(partition).is_none() || !cx.serves(partition) {

@@ -11,17 +11,13 @@ use crate::data::client::{Refusal, Reply, RequestId, Wait, Waiter};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::timers::Timer;
+use crate::data::timing::{WAITER_POLL_AFTER_WAKE, WAITER_POLL_EVERY, WATCHED_FOR};
 use crate::message::JournalMessage as Message;
 use crate::value::{Held, Kind, key_in};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-const POLL_EVERY: Micros = Micros::from_secs(1);
-/// Those who were woken may not take the elements, for they may be gone or served by another key. The next one looks after this.
-const POLL_AFTER_WAKE: Micros = Micros::from_millis(50);
-/// How long an owner tells another node of a key. Each poll asks again.
-const WATCHED_FOR: Micros = Micros::from_secs(3);
 /// Most waits of a shard, and most keys that it watches for other nodes.
 const COUNT_MAX: usize = 1 << 20;
 
@@ -77,8 +73,11 @@ impl Waiters {
         }
         let topics: SmallVec<_> = keys.iter().map(|key| (id, hash_key(key), kind)).collect();
         for topic in &topics {
-            let new =
-                || Queue { waiters: BTreeSet::new(), poll_at: now + POLL_EVERY, source: watch(cx, *topic) };
+            let new = || Queue {
+                waiters: BTreeSet::new(),
+                poll_at: now + WAITER_POLL_EVERY,
+                source: watch(cx, *topic),
+            };
             self.queues.entry(*topic).or_insert_with(new).waiters.insert(waiter);
         }
         self.parked.insert(waiter, Parked { client, topics, until: now + patience });
@@ -176,7 +175,7 @@ impl Waiters {
     pub fn on_wake(&mut self, cx: &mut Context, topic: Topic, count: u64) {
         self.release_first(cx, topic, count, count > 0);
         if let Some(queue) = self.queues.get_mut(&topic) {
-            queue.poll_at = queue.poll_at.min(cx.now().mono + POLL_AFTER_WAKE);
+            queue.poll_at = queue.poll_at.min(cx.now().mono + WAITER_POLL_AFTER_WAKE);
         }
     }
     /// Another node waits for a key.
@@ -199,7 +198,7 @@ impl Waiters {
             if queue.poll_at <= now
                 || queue.source.is_some_and(|owner| !is_heard(cx, owner, topic.0.partition))
             {
-                (queue.poll_at, queue.source) = (now + POLL_EVERY, watch(cx, *topic));
+                (queue.poll_at, queue.source) = (now + WAITER_POLL_EVERY, watch(cx, *topic));
                 due.push(*topic);
             }
         }
