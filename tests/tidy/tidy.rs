@@ -166,7 +166,7 @@ fn layers_import_downward_only_and_through_their_front_door() {
 }
 
 /// The parts of `core/src/data`. Each may import only those before it.
-const DATA_PARTS: &str = "client throttle kept io pending timers timing store context calls blocked inspect gate available journal registers scan replica repair gc parts shard";
+const DATA_PARTS: &str = "client throttle kept io pending timers timing store transport context calls blocked inspect gate available journal registers scan replica repair gc parts shard";
 
 #[test]
 fn the_parts_of_a_shard_own_their_state_and_import_each_other_without_a_circle() {

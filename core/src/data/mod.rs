@@ -8,6 +8,7 @@
 //! - `client`, `kept` and `io` are the values that go in and out; `pending` and `timers` hold what parts wait for;
 //! - `timing` has the durations of the journals and their transport;
 //! - `store` has the engine and what is derived from its content;
+//! - `transport` carries the messages of journals, and judges whether peers are silent;
 //! - `context` is what all further parts get with each call: the time, the view, the store, and the way out;
 //! - `calls` turns requests to a strong keyspace into transactions, and their verdicts into replies;
 //! - `blocked` leads a client's blocking command through its requests;
@@ -28,6 +29,7 @@ mod timers;
 mod timing;
 
 mod store;
+mod transport;
 
 mod calls;
 mod context;

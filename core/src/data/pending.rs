@@ -77,6 +77,23 @@ impl<T> Continuations<T> {
     }
 }
 
+/// Gives out the ids of operations. 0 is no operation's id.
+#[derive(Debug, Clone)]
+pub struct OpIds(OpId);
+
+impl OpIds {
+    /// Each start counts from another number, so that an answer to an earlier one meets no operation. There is
+    /// room for 2^40 operations.
+    pub fn new(random: u64) -> OpIds {
+        OpIds(random << 40 | 1)
+    }
+
+    pub fn next(&mut self) -> OpId {
+        self.0 += 1;
+        self.0
+    }
+}
+
 /// Operation ids are consecutive, so one multiplication spreads them.
 #[derive(Debug, Clone, Default)]
 struct IdHasher(u64);

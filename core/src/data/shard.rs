@@ -275,7 +275,7 @@ impl Shard {
                 }
                 Timer::AntiEntropy => {}
                 Timer::Steps => parts.journals.end_yielding(),
-                Timer::Contacts => parts.journals.tend_contacts(cx),
+                Timer::Heartbeats => parts.journals.send_heartbeats(cx),
                 Timer::Waits => parts.journals.end_waits(cx),
                 Timer::Census => parts.gc.on_census_timer(cx),
                 Timer::Sweep => parts.gc.on_sweep_timer(cx),

@@ -44,7 +44,7 @@ pub enum Timer {
     /// Steps may be made again.
     Steps,
     /// Peers that owe answers about journals are asked whether they are still there.
-    Contacts,
+    Heartbeats,
     /// The time of a blocked client is over.
     Waits,
 }

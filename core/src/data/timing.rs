@@ -102,7 +102,8 @@ pub const LEADER_HINT_FOR: Micros = ms(300);
 /// A leader that is still heard after this time has a majority. Otherwise it would have declined the request.
 pub const LEADER_WORKS_AFTER: Micros = ms(300);
 /// Long work is dropped if its client has hung up and it has not begun after this time. A client that has
-/// only closed its own side of the connection looks the same, and gets its answer from a node that is not busy.
+/// only closed its own side of the connection looks the same, and gets its answer from a node that is not
+/// busy.
 pub const ABANDONED_AFTER: Micros = ms(100);
 /// A leader keeps a request for at least this long after its node was last heard.
 pub const REQUEST_KEPT_MIN: Micros = ms(500);
@@ -144,7 +145,8 @@ const _: () = assert!(
 
 /// A transaction that takes longer on a data thread is rolled back, and begun again as a job.
 pub const IN_PLACE_TIME: Micros = ms(5);
-/// The same limit for a transaction of a job that is not its first. A job takes no further one after this time.
+/// The same limit for a transaction of a job that is not its first. A job takes no further one after this
+/// time.
 pub const IN_JOB_TIME: Micros = ms(50);
 /// No step begins once steps have taken this much of a turn.
 pub const TURN_TIME: Micros = ms(10);

@@ -5,27 +5,23 @@
 //! and replies. `repair` also publishes what this node lacks, in [`Context::status`].
 
 mod cluster;
-mod contacts;
 mod garbage;
 mod merging;
 mod peers;
-mod pieces;
 mod pressure;
-mod stalls;
 mod status;
 mod trace;
 mod upkeep;
 mod wall_clock;
 
-pub use contacts::{Lane, Still};
 pub use merging::{Ack, Origin, refusal_of};
-pub use stalls::DiskWait;
 
 use super::client::{Refusal, Reply, RequestId};
 use super::io::{Config, Counters, Outbox, Output, ToControl};
-use super::pending::{PartId, Token};
+use super::pending::{OpIds, PartId, Token};
 use super::store::{JournalId, Miss, PageRange, PageResult, Paging, ReadResult, Store};
 use super::timers::{Timer, Timers};
+use super::transport::{Peers, Transport};
 use crate::base::trace::Trace;
 use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Micros, Now, PartitionId, Random};
 use crate::message::{DataMessage, JournalPacket, OpId, PAGE_COUNT_MAX};
@@ -34,8 +30,6 @@ use crate::version::{Hlc, Stamp};
 use alloc::vec::Vec;
 use alloc::{collections::VecDeque, sync::Arc};
 use bytes::Bytes;
-use contacts::Contacts;
-use peers::Peers;
 use pressure::Pressures;
 use status::PartitionStatus;
 use wall_clock::WallClock;
@@ -88,6 +82,8 @@ pub struct Context {
     /// Each draft takes a seed from here, or the reads of one round would all make the same random choices.
     pub draft_seeds: Random,
     pub peers: Peers,
+    /// Parts ask it about the health of peers. They send through [`Context::send_journal`].
+    pub transport: Transport,
     /// Only `repair` changes it.
     pub status: PartitionStatus,
     /// Some keys whose trees transactions have found incomplete. Only `journal` uses it.
@@ -98,7 +94,6 @@ pub struct Context {
     pub cold_until: Micros,
     /// For the store and the shard. Parts send and reply.
     pub out: Outbox,
-    contacts: Contacts,
     pressures: Pressures,
     config: Config,
     /// Its wall time is the majority's if the node's own clock is wrong.
@@ -106,8 +101,7 @@ pub struct Context {
     wall_clock: WallClock,
     view: Option<Arc<ClusterView>>,
     me: MemberId,
-    /// Counts from another number at each start, so that an answer to an earlier incarnation meets no operation.
-    last_op: OpId,
+    op_ids: OpIds,
     /// Messages of this shard to itself.
     loopback: VecDeque<(PartitionId, DataMessage)>,
     /// Copies of the journal messages that were sent, if the simulator has asked for them.
@@ -135,6 +129,7 @@ impl Context {
             self.trace.set_node(u32::from(view.me.0));
         }
         self.me = view.me;
+        self.transport.set_view(view.clone());
         self.view.replace(view)
     }
 
@@ -154,7 +149,7 @@ impl Context {
     pub fn advance(&mut self, now: Now) -> Now {
         let view = self.view.as_deref().filter(|_| !self.config.sabotage.is(Bug::RoundTrustsOneClock));
         let before = core::mem::replace(&mut self.now, self.wall_clock.advance(now, view));
-        self.excuse_own_pause();
+        self.transport.advance(self.now.mono);
         before
     }
     /// What the clock of a member shows now, in Unix milliseconds.
@@ -185,8 +180,7 @@ impl Context {
     // --- operations ---
 
     pub fn op_id(&mut self) -> OpId {
-        self.last_op += 1;
-        self.last_op
+        self.op_ids.next()
     }
     /// Sets the deadline of an operation for which a client waits.
     pub fn arm_deadline(&mut self, part: PartId, op: OpId, deadline: Micros) {

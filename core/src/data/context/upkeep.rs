@@ -1,12 +1,13 @@
 //! Opens a shard's store, keeps it going, and schedules the shard's regular work.
 
-use super::{Contacts, Context, PartitionStatus, Peers, Pressures, WallClock};
+use super::{Context, PartitionStatus, Pressures, WallClock};
 use crate::base::trace::Trace;
 use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, Random, ShardIndex};
 use crate::data::io::{Config, Counters, Outbox, Output, Wanted, Work};
-use crate::data::pending::Token;
+use crate::data::pending::{OpIds, Token};
 use crate::data::store::{PageResult, Store, Until};
 use crate::data::timers::{Timer, Timers};
+use crate::data::transport::{Peers, Transport};
 use crate::lsm::{self, BlockCache, ScanPage};
 use crate::ring::{Folder, Mode};
 use crate::storage::Storage;
@@ -45,12 +46,11 @@ impl Context {
             timers,
             counters: Counters::default(),
             trace: Trace::new(0, config.trace),
-            // Room for 2^40 operations; 0 is nobody's.
-            last_op: random.next_u64() << 40 | 1,
+            op_ids: OpIds::new(random.next_u64()),
             random,
             draft_seeds: Random::named(config.entropy, "drafts"),
             peers: Peers::default(),
-            contacts: Contacts::default(),
+            transport: Transport::new(now.mono, &config),
             status: PartitionStatus::default(),
             unindexed: VecDeque::new(),
             caches: Default::default(),
@@ -90,7 +90,7 @@ impl Context {
             | Timer::Sweep
             | Timer::Rebuild
             | Timer::Steps
-            | Timer::Contacts
+            | Timer::Heartbeats
             | Timer::Waits => return,
         };
         self.timers.set(self.now.mono + every, timer);

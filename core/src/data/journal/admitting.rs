@@ -142,7 +142,7 @@ impl Journals {
             return Ok(());
         }
         // The reads of a request go on after it is given back, so repeated attempts add up.
-        if cx.is_disk_hung() || cx.store.read_count() >= IN_FLIGHT_MAX {
+        if cx.transport.is_disk_hung() || cx.store.read_count() >= IN_FLIGHT_MAX {
             return Err(Decline::Unable);
         }
         let other =
@@ -161,8 +161,8 @@ impl Journals {
             let open = cx.store.journal(id).accepted.values().next_back().map(|(_, step)| step.bytes());
             cx.now().mono.since(at) < transfer_time(open) && !cx.view().unreachable.contains(&member)
         };
-        let is_working =
-            (cx.is_recent(member, id.partition, at) && cx.view().is_usable(member)) || may_be_storing();
+        let is_working = (cx.transport.is_recent(member, id.partition, at) && cx.view().is_usable(member))
+            || may_be_storing();
         (is_working && !cx.has_bug(Bug::WorkingProposerDisplaced)).then_some(member)
     }
     pub(super) fn on_abandoned(&mut self, asker: Asker, stamp: Hlc, numbers: Vec<u32>) {
@@ -243,7 +243,7 @@ impl Journals {
             job.is_none() && proposer.lead.as_ref().is_some_and(|lead| !lead.hears_majority(cx, id));
         let is_working = follower.refusal.as_ref().is_none_or(|error| *error == lsm::Error::Overloaded)
             && proposer.lead.as_ref().is_none_or(|lead| !lead.is_refused(cx, id));
-        let is_hung = cx.is_disk_hung();
+        let is_hung = cx.transport.is_disk_hung();
         let mut tend = |waiting: &mut Waiting, is_under_way: bool| {
             if is_working
                 && now < waiting.deadline
@@ -251,7 +251,7 @@ impl Journals {
                 && !cx.has_bug(Bug::RequestTimeCountsWork)
             {
                 let cap = waiting.came + wait_max(Micros::from_millis(u64::from(waiting.ask.time_max_ms)));
-                let renewed = cx.heard_at(waiting.asker.from, id.partition) + waiting.patience;
+                let renewed = cx.transport.heard_at(waiting.asker.from, id.partition) + waiting.patience;
                 waiting.deadline = waiting.deadline.max(renewed.min(cap));
             }
             if lacks_majority || (is_hung && !is_under_way) || (is_behind && !waiting.has_no_other(cx)) {

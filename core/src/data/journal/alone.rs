@@ -105,7 +105,7 @@ impl Journals {
             return cx.reply(client, reply);
         }
         let refusal = about(&transactions, Refusal::InDoubt { acks: 0, needed: 1 });
-        cx.begin_waits(until.into(), 1);
+        cx.transport.begin_waits(until.into(), 1);
         cx.store.wait(until, self.syncs.add(AfterSync::Reply(caller, reply, refusal, until)), Some(deadline));
     }
 }

@@ -145,7 +145,7 @@ impl Line {
     pub(super) fn renew(&mut self, cx: &Context, id: JournalId) {
         let Some(request) = &mut self.request else { return };
         for (_, to, at) in request.open() {
-            let heard_at = cx.heard_at(to, id.partition);
+            let heard_at = cx.transport.heard_at(to, id.partition);
             if heard_at >= at + LEADER_WORKS_AFTER + cx.trip_to(to) + cx.longest_trip(id.partition) {
                 self.renewed_at = self.renewed_at.max(heard_at);
             }
@@ -171,12 +171,13 @@ impl Journals {
         request.next_at = now + if request.attempts.is_empty() { HEARTBEAT_EVERY } else { TICK_EVERY };
         cx.arm_hedge(PART, line.op, request.next_at);
         let mut usable = proposers(cx, id.partition);
-        usable.retain(|member| !cx.is_silent(*member, id.partition));
+        usable.retain(|member| !cx.transport.is_silent(*member, id.partition));
         if cx.has_bug(Bug::OldRequestHandedOn) {
             usable
                 .retain(|member| request.open().all(|(_, to, at)| to != *member || now < at + SILENT_AFTER));
         }
-        let is_busy = |to| cx.is_busy(to, id.partition) && !cx.is_silent(to, id.partition);
+        let is_busy =
+            |to| cx.transport.is_busy(to, id.partition) && !cx.transport.is_silent(to, id.partition);
         let working = request.open().map(|it| it.1).filter(|to| usable.contains(to) || is_busy(*to)).last();
         if let Some(to) = working {
             let numbers = request.abandoned(now);
@@ -356,7 +357,7 @@ impl Journals {
 fn final_refusal(cx: &Context, id: JournalId, request: &Request, why: Decline) -> Option<Refusal> {
     let (needed, is_surely_not) = (cx.votes_needed(id.partition), request.is_surely_not_done());
     let adds = |it: &Transaction| it.only_call().is_some_and(|call| call.effect == Effect::Adds);
-    let is_awaited = || request.open().any(|(_, to, _)| !cx.is_silent(to, id.partition));
+    let is_awaited = || request.open().any(|(_, to, _)| !cx.transport.is_silent(to, id.partition));
     match why {
         Decline::Refused(RefusedWhy::DiskFull)
             if is_surely_not && request.transactions.iter().all(adds) && request.lacks_space(cx, id) =>

@@ -80,7 +80,7 @@ impl Flight {
     /// Keeps a large step announced until this node stores it, which is only after another voter has.
     pub fn renew_announcement(&self, cx: &mut Context, lead: &Lead) {
         if self.step.bytes().len() > ANNOUNCED_BYTES && !lead.has_asked(cx.me()) {
-            cx.note_large_work(self.step.bytes().len());
+            cx.transport.note_large_work(self.step.bytes().len());
         }
     }
 
@@ -171,16 +171,10 @@ impl Journals {
     /// Tells the nodes that wait that this one may pause for a large step.
     fn announce(&mut self, cx: &mut Context, id: JournalId, flight: &Flight) {
         if flight.step.bytes().len() > ANNOUNCED_BYTES {
-            cx.note_large_work(flight.step.bytes().len());
+            cx.transport.note_large_work(flight.step.bytes().len());
             for waiting in flight.answered.iter().map(|it| &it.0).chain(&self.live.get_mut(id).proposer.queue)
             {
-                send(
-                    cx,
-                    id,
-                    waiting.asker.from,
-                    0,
-                    Message::HeartbeatAck { missing: Vec::new(), busy_ms: cx.busy_ms() },
-                );
+                send(cx, id, waiting.asker.from, 0, cx.transport.heartbeat_ack(Vec::new()));
             }
         }
     }

@@ -196,7 +196,7 @@ impl Journals {
         self.catch_up(cx, id);
     }
     pub(super) fn expire_fetch(&mut self, cx: &mut Context, id: JournalId, source: MemberId) {
-        match cx.is_receiving(source, id.partition) {
+        match cx.transport.is_receiving(source, id.partition) {
             true => cx.arm_timeout(PART, self.live.get_mut(id).follower.fetch, FETCH_TIMEOUT),
             false => self.give_up_fetch(cx, id, false),
         }

@@ -44,7 +44,7 @@ impl Forward {
     /// Renews its client's time if the owner has been heard.
     fn renew(&mut self, cx: &Context) {
         if let Some((to, at)) = self.asked
-            && let heard_at = cx.heard_at(to, self.id.partition)
+            && let heard_at = cx.transport.heard_at(to, self.id.partition)
             && heard_at >= at + LEADER_WORKS_AFTER + cx.trip_to(to)
         {
             self.caller.renew(cx, heard_at);
@@ -105,11 +105,11 @@ impl Journals {
         forward.next_at = now + HEARTBEAT_EVERY;
         cx.arm_hedge(PART, op, forward.next_at);
         forward.renew(cx);
-        if forward.asked.is_some_and(|(to, _)| !cx.is_silent(to, id.partition)) {
+        if forward.asked.is_some_and(|(to, _)| !cx.transport.is_silent(to, id.partition)) {
             return;
         }
         let mut owners = nearest(cx, electorate(cx, id.partition).members());
-        owners.retain(|owner| !cx.is_silent(*owner, id.partition));
+        owners.retain(|owner| !cx.transport.is_silent(*owner, id.partition));
         let (to, word) = match &forward.query {
             Query::List(range) => {
                 let to = owners.get(forward.tries as usize % owners.len().max(1));

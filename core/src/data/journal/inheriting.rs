@@ -100,8 +100,8 @@ impl Journals {
                 }
                 inherited = Inherited::Open;
                 // Also while it fetches: if the source is gone, what it had applied may be gone too.
-                let is_late =
-                    heir.asked.1 + VOTE_TRANSFER_RETRY_AFTER <= now && !cx.is_receiving(source, partition);
+                let is_late = heir.asked.1 + VOTE_TRANSFER_RETRY_AFTER <= now
+                    && !cx.transport.is_receiving(source, partition);
                 if is_late || heir.asked.0 == 0 {
                     if heir.asked.2 >= TRIES_MAX {
                         self.heirs.0.remove(&(id, source));

@@ -10,9 +10,10 @@ use super::making::{Maker, Outcome, Tools};
 use super::proposing::Phase;
 use super::records::{Access, Disk, Source};
 use crate::base::Micros;
-use crate::data::context::{Context, DiskWait};
+use crate::data::context::Context;
 use crate::data::io::{Output, StepJob};
 use crate::data::store::JournalId;
+use crate::data::transport::DiskWait;
 use crate::message::{Ballot, OpId, StepId};
 use crate::value::Stop;
 use crate::version::{Actor, Hlc};
@@ -52,9 +53,9 @@ impl Access for Locked<'_, '_> {
         result.ok_or(Stop::Abandoned)
     }
     fn wait_for<T>(&mut self, read: impl FnOnce() -> T) -> T {
-        (self.lock)(&mut |cx, _| cx.begin_waits(DiskWait::Read, 1));
+        (self.lock)(&mut |cx, _| cx.transport.begin_waits(DiskWait::Read, 1));
         let result = read();
-        (self.lock)(&mut |cx, _| cx.end_wait(DiskWait::Read, true));
+        (self.lock)(&mut |cx, _| cx.transport.end_wait(DiskWait::Read, true));
         result
     }
 }

@@ -8,10 +8,11 @@
 use super::feeding::UNNAMED;
 use super::{Asker, electorate, is_unused, say, send};
 use crate::base::{Bug, MemberId, Micros, VecMap};
-use crate::data::context::{Context, Lane};
+use crate::data::context::Context;
 use crate::data::io::{Feed, Output};
 use crate::data::store::{ByJournal, JournalId};
 use crate::data::timing::{FEED_LINGER, FEED_POLL_EVERY, FEED_UNCONFIRMED_MAX};
+use crate::data::transport::Lane;
 use crate::message::{FeedHead, HeadQuery, JournalMessage as Message, StepChanges, StepId};
 use alloc::vec::Vec;
 
@@ -122,7 +123,7 @@ impl Listener {
                 let probed =
                     HeadQuery { number: 0, partition, keyspace, since: cx.partition(partition).since };
                 for owner in electorate(cx, partition).members() {
-                    lists.entry(cx.sure_lane(owner, partition)).or_default().push(probed);
+                    lists.entry(cx.transport.sure_lane(owner, partition)).or_default().push(probed);
                 }
             }
         }

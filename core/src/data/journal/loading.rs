@@ -6,9 +6,10 @@
 use super::making::Setting;
 use super::{AfterRead, Journals};
 use crate::base::BTreeSet;
-use crate::data::context::{Context, DiskWait};
+use crate::data::context::Context;
 use crate::data::store::{JournalId, Store};
 use crate::data::timing::COLD_FOR;
+use crate::data::transport::DiskWait;
 use crate::value::{Entries, Records, Span, Stop, Transaction};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -97,7 +98,7 @@ impl Journals {
             }
         }
         let count = missed.borrow().len() as u32;
-        cx.begin_waits(DiskWait::Read, count);
+        cx.transport.begin_waits(DiskWait::Read, count);
         count
     }
 }

@@ -77,11 +77,12 @@ pub use making::Tools;
 
 use super::calls::{is_of_slot, transactions_of};
 use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, Reply};
-use super::context::{Context, DiskWait, Envelope, Part};
+use super::context::{Context, Envelope, Part};
 use super::pending::{Continuations, Ops, PartId, Token};
 use super::store::{ByJournal, JournalId, PageRange, PageRead, PageResult, Paging, ReadResult, Until};
 use super::timers::Timer;
 use crate::base::{MemberId, Members, Micros, Order, PartitionId, Random, VecMap};
+use crate::data::transport::DiskWait;
 use crate::message::{JournalMessage as Message, JournalPacket, KeyRange, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use crate::ring::Liveness;
@@ -270,23 +271,13 @@ impl Journals {
         }
     }
     pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: JournalPacket) {
-        cx.on_heard(head.from, head.partition, &message);
-        self.on_word(cx, head, message);
-    }
-    fn on_word(&mut self, cx: &mut Context, head: Envelope, message: JournalPacket) {
+        let Some(message) = cx.receive_journal(head.from, head.partition, message) else { return };
         let JournalPacket { op, since, keyspace, message: word, .. } = message;
         let asker = Asker { id: JournalId { partition: head.partition, keyspace }, from: head.from, op };
-        cx.saw_epoch(head.from, since);
         match word {
             Message::Heartbeat(list) => return self.on_still(cx, asker, list),
             Message::HeartbeatAck { missing, .. } => return self.on_here(cx, asker, &missing),
-            Message::Chunk { offset, total, bytes } => {
-                let whole = cx.on_piece((asker.from, asker.id), op, (offset as usize, total as usize), bytes);
-                return whole.into_iter().for_each(|message| self.on_word(cx, head, message));
-            }
-            Message::ChunkAck { through } => {
-                return cx.on_received(cx.lane(asker.from, head.partition), op, through);
-            }
+            Message::Chunk { .. } | Message::ChunkAck { .. } => return,
             Message::ReadIndex(list) => return rounds::on_probe(cx, asker, &list),
             Message::ReadIndexReply(heads) => return self.on_heads(cx, asker.from, op, heads),
             Message::Listen(list) => return self.backlog.on_listen(cx, asker, &list),
@@ -459,7 +450,7 @@ impl Journals {
         (range, paging): (PageRange, Paging),
         after: AfterPage,
     ) {
-        cx.begin_waits(DiskWait::Read, u32::from(lane == 0));
+        cx.transport.begin_waits(DiskWait::Read, u32::from(lane == 0));
         cx.read_page(range, paging, self.pages[lane].add(after));
     }
     /// Says something about applied records, once a crash cannot take them back.
@@ -472,7 +463,7 @@ impl Journals {
     }
     /// Says something once all that is written now is that durable.
     fn say_after(&mut self, cx: &mut Context, until: Until, asker: Asker, word: Message) {
-        cx.begin_waits(until.into(), 1);
+        cx.transport.begin_waits(until.into(), 1);
         cx.store.wait(until, self.syncs.add(AfterSync::Say(asker, word, until)), None);
     }
     /// The proposer that is at work, or else the first owner that is up.
@@ -491,7 +482,7 @@ impl Journals {
 
 impl Part for Journals {
     fn on_read(&mut self, cx: &mut Context, token: Token, _: &Bytes, _: ReadResult) {
-        cx.end_wait(DiskWait::Read, true);
+        cx.transport.end_wait(DiskWait::Read, true);
         match self.reads.take(token) {
             AfterRead::Request(id, actor, stamp) => self.on_request_loaded(cx, id, actor, stamp),
             AfterRead::Load(op) => self.on_loaded(cx, op),
@@ -499,7 +490,7 @@ impl Part for Journals {
     }
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
         if token.part == PART {
-            cx.end_wait(DiskWait::Read, true);
+            cx.transport.end_wait(DiskWait::Read, true);
         }
         match (self.pages[usize::from(token.part != PART)].take(token), page) {
             (AfterPage::Fetch(asker, read), page) => {
@@ -517,24 +508,24 @@ impl Part for Journals {
     fn on_sync(&mut self, cx: &mut Context, token: Token, is_durable: bool) {
         match self.syncs.take(token) {
             AfterSync::Say(asker, word, until) => {
-                cx.end_wait(until.into(), true);
+                cx.transport.end_wait(until.into(), true);
                 say(cx, asker, if is_durable { word } else { Message::Refused(RefusedWhy::Storage) });
             }
             AfterSync::Reply(caller, reply, _, until) if is_durable => {
-                cx.end_wait(until.into(), true);
+                cx.transport.end_wait(until.into(), true);
                 cx.reply(caller.client, reply);
             }
             AfterSync::Reply(mut caller, reply, refusal, until) => {
                 let (now, deadline) = (cx.now().mono, caller.deadline);
                 // Its time begins again while the disk goes on.
-                if deadline <= now && !cx.is_disk_hung() && !cx.store.has_log_failed() {
+                if deadline <= now && !cx.transport.is_disk_hung() && !cx.store.has_log_failed() {
                     caller.renew(cx, now);
                 }
                 if deadline < caller.deadline && now < caller.deadline {
                     let token = self.syncs.add(AfterSync::Reply(caller, reply, refusal, until));
                     return cx.store.wait(until, token, Some(caller.deadline));
                 }
-                cx.end_wait(until.into(), false);
+                cx.transport.end_wait(until.into(), false);
                 cx.refuse(caller.client, refusal);
             }
         }
@@ -563,7 +554,7 @@ impl Part for Journals {
 }
 
 fn send(cx: &mut Context, id: JournalId, to: MemberId, op: OpId, word: Message) {
-    cx.send_word(id, to, op, word);
+    cx.send_journal(id, to, op, word);
 }
 
 fn say(cx: &mut Context, asker: Asker, word: Message) {
@@ -609,7 +600,7 @@ fn is_heard(cx: &Context, member: MemberId, partition: PartitionId) -> bool {
         _ if member == cx.me() => true,
         Liveness::Up => true,
         Liveness::Down => false,
-        _ => cx.is_recent(member, partition, cx.heard_at(member, partition)),
+        _ => cx.transport.is_recent(member, partition, cx.transport.heard_at(member, partition)),
     }
 }
 
@@ -624,7 +615,7 @@ fn proposers(cx: &Context, partition: PartitionId) -> Members {
         proposers.retain(|member| is_heard(cx, *member, partition));
     }
     proposers.order_by_key(|it| {
-        (cx.is_silent(*it, partition), cx.peers.is_slow(*it, now), cx.peers.is_full(*it, now))
+        (cx.transport.is_silent(*it, partition), cx.peers.is_slow(*it, now), cx.peers.is_full(*it, now))
     });
     proposers
 }

@@ -136,7 +136,9 @@ impl Proposer {
 /// Whether a voter can be expected to answer.
 pub(super) fn is_answering(cx: &Context, id: JournalId, voter: MemberId) -> bool {
     // This node's own disk is judged apart.
-    voter == cx.me() || !cx.is_silent(voter, id.partition) || cx.has_bug(Bug::ProposesWithoutMajority)
+    voter == cx.me()
+        || !cx.transport.is_silent(voter, id.partition)
+        || cx.has_bug(Bug::ProposesWithoutMajority)
 }
 
 impl Lead {
@@ -389,7 +391,7 @@ impl Journals {
         if let Some(lead) = &mut self.live.get_mut(id).proposer.lead {
             (lead.phase, lead.began) = (phase, cx.now().mono);
             lead.questions.clear();
-            cx.tend_contacts_soon();
+            cx.heartbeats_soon();
             self.ask_voters(cx, id);
         }
     }

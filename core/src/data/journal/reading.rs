@@ -256,7 +256,7 @@ impl Journals {
         else {
             return;
         };
-        caller.renew(cx, cx.heard_at(cx.me(), id.partition));
+        caller.renew(cx, cx.transport.heard_at(cx.me(), id.partition));
         if cx.now().mono < caller.deadline {
             return cx.arm_deadline(PART, op, caller.deadline);
         }

@@ -10,10 +10,11 @@ use super::{Asker, Journals, PART, Running, electorate, say, send};
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{Bug, MemberId, Members, Micros, Order, VecMap};
 use crate::data::client::Requester;
-use crate::data::context::{Context, Lane};
+use crate::data::context::Context;
 use crate::data::io::Wanted;
 use crate::data::store::JournalId;
 use crate::data::timing::READ_INDEX_HEDGE_AFTER;
+use crate::data::transport::Lane;
 use crate::message::{Head, HeadQuery, JournalMessage as Message, OpId, RefusedWhy};
 use crate::quorum::Electorate;
 use alloc::vec::Vec;
@@ -90,7 +91,7 @@ impl Poll {
                 self.asked.push(owner);
                 cx.trace_asked(op + u64::from(number), owner, is_all, None);
                 let probed = HeadQuery { number, partition, keyspace, since: cx.partition(partition).since };
-                probes.entry(cx.sure_lane(owner, partition)).or_default().push(probed);
+                probes.entry(cx.transport.sure_lane(owner, partition)).or_default().push(probed);
             }
         }
     }

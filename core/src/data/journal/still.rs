@@ -3,27 +3,24 @@
 //! narrow link never gets more work for being slow.
 
 use super::proposing::Phase;
-use super::{AfterPage, AfterSync, Asker, Journals, Running, say, send};
-use crate::base::{BTreeSet, KeyspaceId, MemberId, Micros, Order};
-use crate::data::context::{Context, Lane, Still};
+use super::{AfterPage, AfterSync, Asker, Journals, Running, say};
+use crate::base::{BTreeSet, MemberId, Micros};
+use crate::data::context::Context;
 use crate::data::store::JournalId;
-use crate::data::timing::{HEARTBEAT_ENTRY_TIME, HEARTBEAT_EVERY};
-use crate::message::{Awaited, JournalMessage as Message, OpId};
+use crate::data::transport::{Outstanding, heartbeat_pause};
+use crate::message::{Awaited, OpId};
 use alloc::vec::Vec;
-
-/// Most questions of one list, and most journals at which the sender is at work. The others have their turn when these are over.
-const LISTED_MAX: usize = 256;
 
 impl Journals {
     /// Regular work while anything is awaited.
-    pub fn tend_contacts(&mut self, cx: &mut Context) {
+    pub fn send_heartbeats(&mut self, cx: &mut Context) {
         let (mut awaited, now) = (Vec::new(), cx.now().mono);
         let mut is_waiting = false;
         for (op, running) in self.ops.iter() {
             let mut add = |id: JournalId, to: MemberId, op: OpId, attempt: u32| {
-                awaited.push((cx.lane(to, id.partition), op, id, attempt));
+                awaited.push(Outstanding { to, id, op, attempt });
             };
-            let is_late = |to: MemberId, at: Micros| to != cx.me() && cx.waited(to, at) >= HEARTBEAT_EVERY;
+            let is_late = |to: MemberId, at: Micros| cx.transport.is_late(to, at);
             match running {
                 Running::Line(id) => {
                     let open = self
@@ -45,7 +42,7 @@ impl Journals {
                         lead.voters
                             .members()
                             .filter(|to| is_late(*to, lead.began))
-                            .for_each(|to| add(*id, to, 0, 0));
+                            .for_each(|to| awaited.push(Outstanding::leading(to, *id)));
                     }
                 }
                 Running::Fetch(id, to, at) if is_late(*to, *at) => add(*id, *to, op, 0),
@@ -60,41 +57,20 @@ impl Journals {
             }
             is_waiting = true;
         }
-        awaited.order();
-        for Still { lane, op, may_list, may_ask } in cx.due_stills(awaited.iter().map(|it| it.0)) {
-            // What has not left this node cannot be held.
-            let queued: BTreeSet<OpId> = cx.queued_ops(lane).collect();
-            let own = awaited[awaited.partition_point(|it| it.0 < lane)..]
-                .iter()
-                .take_while(|it| may_list && it.0 == lane);
-            let led = own.clone().filter(|(_, op, ..)| *op == 0).take(LISTED_MAX);
-            let asked =
-                own.filter(|(_, op, ..)| *op != 0 && may_ask && !queued.contains(op)).take(LISTED_MAX);
-            let entry = |&(_, op, JournalId { partition, keyspace }, attempt)| Awaited {
-                partition,
-                keyspace,
-                op,
-                attempt,
-            };
-            let list: Vec<Awaited> = led.chain(asked).map(entry).collect();
-            if !list.is_empty() {
-                cx.note_listed(lane, op, Micros(HEARTBEAT_ENTRY_TIME.0 * list.len() as u64));
-            }
-            send(cx, journal_of(lane), lane.0, op, Message::Heartbeat(list));
-        }
-        for (_, op, id, _) in awaited {
-            if matches!(self.ops.get(op), Some(Running::Fetch(_, source, _)) if cx.is_silent(*source, id.partition))
+        cx.send_heartbeats(&mut awaited);
+        for Outstanding { op, id, .. } in awaited {
+            if matches!(self.ops.get(op), Some(Running::Fetch(_, source, _)) if cx.transport.is_silent(*source, id.partition))
             {
                 self.give_up_fetch(cx, id, false);
             }
         }
         if is_waiting {
-            cx.tend_contacts_soon();
+            cx.heartbeats_soon();
         }
     }
     pub(super) fn on_still(&mut self, cx: &mut Context, asker: Asker, mut list: Vec<Awaited>) {
         let (from, mut held) = (asker.from, None);
-        let next_at = cx.now().mono + Micros(HEARTBEAT_ENTRY_TIME.0 * list.len() as u64);
+        let next_at = cx.now().mono + heartbeat_pause(list.len());
         list.retain(|&Awaited { partition, keyspace, op, .. }| {
             let id = JournalId { partition, keyspace };
             if cx.view().partition(partition).is_none() || !cx.serves(partition) {
@@ -109,7 +85,7 @@ impl Journals {
             !self.live.get(id).is_some_and(|live| live.proposer.holds(from, op) || live.reads.holds(from, op))
                 && !held.get_or_insert_with(|| self.held_for(cx, asker)).contains(&op)
         });
-        say(cx, asker, Message::HeartbeatAck { missing: list, busy_ms: cx.busy_ms() });
+        say(cx, asker, cx.transport.heartbeat_ack(list));
     }
     /// The operations of a peer whose answers wait for the disk, for a round of reads, or for their turn to be sent.
     fn held_for(&self, cx: &Context, peer: Asker) -> BTreeSet<OpId> {
@@ -132,11 +108,10 @@ impl Journals {
             })
         });
         let askers = synced.chain(paged).chain(read.filter_map(|reader| reader.asker()));
-        let queued = cx.queued_ops(cx.lane(peer.from, peer.id.partition));
+        let queued = cx.transport.queued_ops(peer.from, peer.id.partition);
         askers.filter(|asker| asker.from == peer.from).map(|asker| asker.op).chain(queued).collect()
     }
     pub(super) fn on_here(&mut self, cx: &mut Context, peer: Asker, missing: &[Awaited]) {
-        cx.resend_lost_pieces(cx.lane(peer.from, peer.id.partition), peer.op);
         for &Awaited { op, attempt, .. } in missing {
             match self.ops.get(op) {
                 Some(&Running::Line(id)) => {
@@ -149,9 +124,4 @@ impl Journals {
             }
         }
     }
-}
-
-/// What a message about a whole lane names as its journal.
-fn journal_of((_, partition): Lane) -> JournalId {
-    JournalId { partition, keyspace: KeyspaceId(0) }
 }

@@ -96,7 +96,7 @@ impl Shard {
         self.cx.store.journals().iter().any(|(_, journal)| journal.applying.is_some())
     }
     /// Returns the journal messages that were sent since the last call. The first call switches that on.
-    /// Unlike the outputs, they include those to this shard itself, and none is cut into pieces.
+    /// Unlike the outputs, they include those to this shard itself, and none is cut into chunks.
     pub(crate) fn tap_journals(&mut self) -> Vec<(PartitionId, JournalPacket)> {
         self.cx.tap.replace(Vec::new()).unwrap_or_default()
     }

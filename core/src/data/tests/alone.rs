@@ -41,7 +41,7 @@ pub(super) struct Alone {
 /// How long a request of these tests may take.
 pub(super) const TIME: Micros = Micros::from_millis(900);
 
-pub(super) fn config() -> Config {
+pub fn config() -> Config {
     Config {
         shard: ShardIndex(0),
         shard_count: 1,

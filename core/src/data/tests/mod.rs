@@ -27,3 +27,5 @@ mod gc;
 mod handoff;
 mod rebuild;
 mod transfer;
+
+pub(super) use alone::config;

@@ -1,4 +1,5 @@
-//! Whether the disk hangs for journals. A slow disk does not: the limit follows how long it has taken lately.
+//! Judges whether this shard's disk hangs. A slow disk does not: the limit follows how long it has taken
+//! lately.
 
 use crate::base::Micros;
 use crate::data::store::Until;
@@ -20,7 +21,7 @@ impl From<Until> for DiskWait {
 }
 
 #[derive(Debug, Clone, Default)]
-pub struct Stalls {
+pub struct DiskHealth {
     queues: [Queue; 3],
     /// No time before then counts against the disk. It still counts for how slow the disk is.
     excused_until: Micros,
@@ -35,8 +36,8 @@ struct Queue {
     recent: [Micros; 8],
 }
 
-impl Stalls {
-    /// So many waits begin.
+impl DiskHealth {
+    /// Notes that `count` waits begin.
     #[inline]
     pub fn begin(&mut self, wait: DiskWait, count: u32, now: Micros) {
         let queue = &mut self.queues[wait as usize];
@@ -45,7 +46,8 @@ impl Stalls {
         }
         queue.count += count;
     }
-    /// One ends: the disk has done it at that time, or it is given up.
+
+    /// Notes that one wait has ended: the disk has done its work at that time, or the wait is given up.
     #[inline]
     pub fn end(&mut self, wait: DiskWait, done_at: Option<Micros>) {
         let queue = &mut self.queues[wait as usize];
@@ -55,10 +57,12 @@ impl Stalls {
             (queue.recent[0], queue.since) = (now - queue.since, now);
         }
     }
-    /// The disk does not hang for any time before then.
+
+    /// Counts no time before then against the disk.
     pub fn excuse_until(&mut self, until: Micros) {
         self.excused_until = self.excused_until.max(until);
     }
+
     #[inline]
     pub fn hangs(&self, now: Micros) -> bool {
         let limit = |queue: &Queue| {
@@ -79,25 +83,25 @@ mod tests {
 
     #[test]
     fn a_disk_that_has_been_slow_has_longer() {
-        let (mut stalls, ms) = (Stalls::default(), Micros::from_millis);
-        stalls.begin(DiskWait::Sync, 2, ms(1_000));
-        assert_eq!([1_200, 1_201].map(|now| stalls.hangs(ms(now))), [false, true]);
-        stalls.end(DiskWait::Sync, Some(ms(1_300)));
-        assert_eq!([2_700, 2_701].map(|now| stalls.hangs(ms(now))), [false, true]);
-        stalls.begin(DiskWait::Write, 1, ms(2_800));
-        stalls.end(DiskWait::Write, Some(ms(2_801)));
-        assert!(stalls.hangs(ms(2_802)), "a write that ends says nothing of a sync");
-        stalls.end(DiskWait::Sync, Some(ms(3_000)));
-        assert!(!stalls.hangs(ms(60_000)));
+        let (mut disk, ms) = (DiskHealth::default(), Micros::from_millis);
+        disk.begin(DiskWait::Sync, 2, ms(1_000));
+        assert_eq!([1_200, 1_201].map(|now| disk.hangs(ms(now))), [false, true]);
+        disk.end(DiskWait::Sync, Some(ms(1_300)));
+        assert_eq!([2_700, 2_701].map(|now| disk.hangs(ms(now))), [false, true]);
+        disk.begin(DiskWait::Write, 1, ms(2_800));
+        disk.end(DiskWait::Write, Some(ms(2_801)));
+        assert!(disk.hangs(ms(2_802)), "a write that ends says nothing of a sync");
+        disk.end(DiskWait::Sync, Some(ms(3_000)));
+        assert!(!disk.hangs(ms(60_000)));
     }
 
     #[test]
     fn a_slow_sync_counts_as_slow_also_when_it_was_excused() {
-        let (mut stalls, ms) = (Stalls::default(), Micros::from_millis);
-        stalls.begin(DiskWait::Sync, 2, ms(1_000));
-        stalls.excuse_until(ms(1_290));
-        assert!(!stalls.hangs(ms(1_299)));
-        stalls.end(DiskWait::Sync, Some(ms(1_300)));
-        assert_eq!([2_700, 2_701].map(|now| stalls.hangs(ms(now))), [false, true]);
+        let (mut disk, ms) = (DiskHealth::default(), Micros::from_millis);
+        disk.begin(DiskWait::Sync, 2, ms(1_000));
+        disk.excuse_until(ms(1_290));
+        assert!(!disk.hangs(ms(1_299)));
+        disk.end(DiskWait::Sync, Some(ms(1_300)));
+        assert_eq!([2_700, 2_701].map(|now| disk.hangs(ms(now))), [false, true]);
     }
 }

@@ -1,0 +1,201 @@
+//! Sends a large message in chunks, so that gossip and the votes of other journals pass between them.
+//!
+//! Each peer gets one such message at a time, and acknowledges its bytes. Later messages about the same
+//! journal wait behind it. Otherwise the peer would hear of a commit before it has the step, and fetch the
+//! step too. Chunks count as lost only if a later heartbeat is acknowledged before they are.
+
+use crate::base::{BTreeMap, BTreeSet, Micros, PartitionId, Reader};
+use crate::data::store::JournalId;
+use crate::data::timing::INCOMING_CHUNKS_KEPT_FOR;
+use crate::message::{JournalMessage as Message, JournalPacket, OpId};
+use crate::value::{ANSWER_BYTES_MAX, REQUEST_BYTES_MAX};
+use alloc::{collections::VecDeque, vec::Vec};
+use bytes::Bytes;
+
+/// A message goes whole unless it would have more chunks than this.
+const WHOLE_COUNT_MAX: usize = 4;
+/// Most chunks that are not acknowledged.
+pub const WINDOW_COUNT: usize = 16;
+/// The largest message: a step with its answers, or a request with its scripts.
+const MESSAGE_BYTES_MAX: usize = REQUEST_BYTES_MAX as usize + ANSWER_BYTES_MAX as usize;
+/// Beyond these limits of one queue, a message is dropped as if the network had lost it.
+const QUEUED_BYTES_MAX: usize = 128 << 20;
+const QUEUED_COUNT_MAX: usize = 4_096;
+
+/// Whether a message of that weight goes in chunks.
+pub fn is_large(weight: usize, chunk_bytes: usize) -> bool {
+    weight > chunk_bytes.saturating_mul(WHOLE_COUNT_MAX)
+}
+
+/// The messages that wait to go to one peer.
+#[derive(Debug, Clone, Default)]
+pub struct Outgoing {
+    /// Each message has its weight beside it. The first one is being sent.
+    queue: VecDeque<(PartitionId, JournalPacket, usize)>,
+    queued_bytes: usize,
+    /// The journals of all messages since the queue was last empty.
+    journals: BTreeSet<JournalId>,
+    transfer: Option<Transfer>,
+}
+
+/// The progress of the message that is being sent in chunks.
+#[derive(Debug, Clone)]
+struct Transfer {
+    name: OpId,
+    parts: [Bytes; 2],
+    sent: usize,
+    /// The offset of the last acknowledgement. It goes back if the peer has restarted.
+    acked: usize,
+    /// A heartbeat without an answer, and how many bytes were sent before it.
+    heartbeat: Option<(OpId, usize)>,
+}
+
+/// What the sender does next.
+pub enum Next {
+    Chunk {
+        partition: PartitionId,
+        name: OpId,
+        chunk: Message,
+    },
+    /// It sends a small message that has waited behind a large one.
+    Whole(PartitionId, JournalPacket),
+    /// The peer has all chunks of a message, so the next message has its turn.
+    Delivered,
+    /// The queue is empty, or the window is full.
+    Wait,
+}
+
+impl Outgoing {
+    pub fn is_busy(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
+    /// Whether a message about this journal has to wait behind the queue.
+    pub fn holds(&self, id: JournalId) -> bool {
+        self.journals.contains(&id)
+    }
+
+    pub fn ops(&self) -> impl Iterator<Item = OpId> {
+        self.queue.iter().map(|(_, packet, _)| packet.op)
+    }
+
+    /// Queues a message. Returns `false` if the queue is full.
+    pub fn push(&mut self, partition: PartitionId, packet: JournalPacket, weight: usize) -> bool {
+        let has_room = self.queued_bytes < QUEUED_BYTES_MAX && self.queue.len() < QUEUED_COUNT_MAX;
+        if has_room {
+            self.queued_bytes += weight;
+            self.journals.insert(JournalId { partition, keyspace: packet.keyspace });
+            self.queue.push_back((partition, packet, weight));
+        }
+        has_room
+    }
+
+    /// Takes what can be sent next. If that begins a transfer, the transfer gets the `name`.
+    pub fn next(&mut self, name: OpId, chunk_bytes: usize) -> Next {
+        let Some((partition, packet, weight)) = self.queue.front() else {
+            self.journals.clear();
+            return Next::Wait;
+        };
+        if is_large(*weight, chunk_bytes) {
+            let new = || Transfer { name, parts: packet.to_parts(), sent: 0, acked: 0, heartbeat: None };
+            let Transfer { name, parts: [head, tail], sent, acked, .. } =
+                self.transfer.get_or_insert_with(new);
+            let (offset, total) = (*sent, head.len() + tail.len());
+            if *acked < total {
+                if offset >= total.min(*acked + WINDOW_COUNT * chunk_bytes) {
+                    return Next::Wait;
+                }
+                let (part, from) =
+                    if offset < head.len() { (&*head, offset) } else { (&*tail, offset - head.len()) };
+                let bytes = part.slice(from..part.len().min(from + chunk_bytes));
+                *sent += bytes.len();
+                let chunk = Message::Chunk { offset: offset as u32, total: total as u32, bytes };
+                return Next::Chunk { partition: *partition, name: *name, chunk };
+            }
+        }
+        let (partition, packet, weight) = self.queue.pop_front().expect("the queue has a first message");
+        self.queued_bytes -= weight;
+        if self.transfer.take().is_some() { Next::Delivered } else { Next::Whole(partition, packet) }
+    }
+
+    /// Notes that the peer has all bytes before an offset. Returns whether that is about the present
+    /// transfer.
+    pub fn on_ack(&mut self, name: OpId, through: usize) -> bool {
+        let Some(transfer) = self.transfer.as_mut().filter(|it| it.name == name) else { return false };
+        (transfer.acked, transfer.sent) = (through, transfer.sent.max(through));
+        true
+    }
+
+    pub fn on_heartbeat(&mut self, heartbeat: OpId) {
+        if let Some(transfer) = &mut self.transfer {
+            transfer.heartbeat.get_or_insert((heartbeat, transfer.sent));
+        }
+    }
+
+    /// The peer has acknowledged a heartbeat, so it has acknowledged every chunk that arrived before it. Goes
+    /// back to the first lost chunk, and returns whether there is one.
+    pub fn rewind_if_lost(&mut self, heartbeat: OpId) -> bool {
+        let Some(transfer) = &mut self.transfer else { return false };
+        let answered = transfer.heartbeat.take_if(|(name, _)| *name <= heartbeat);
+        let is_lost = answered.is_some_and(|(_, sent_before)| transfer.acked < sent_before);
+        if is_lost {
+            transfer.sent = transfer.acked;
+        }
+        is_lost
+    }
+}
+
+/// The message that is coming from one peer, or the last one that came.
+#[derive(Debug, Clone, Default)]
+pub struct Incoming {
+    name: OpId,
+    bytes: Vec<u8>,
+    /// The length of `bytes`, also after they were taken.
+    through: usize,
+    /// Chunks that have overtaken others, by their offsets.
+    early: BTreeMap<usize, Bytes>,
+    heard_at: Micros,
+}
+
+impl Incoming {
+    pub fn is_busy(&self) -> bool {
+        !self.bytes.is_empty() || !self.early.is_empty()
+    }
+
+    pub fn forget_old(&mut self, now: Micros) {
+        if self.is_busy() && self.heard_at + INCOMING_CHUNKS_KEPT_FOR <= now {
+            *self = Incoming::default();
+        }
+    }
+
+    /// Takes a chunk, unless it is stale or malformed. Returns the offset to acknowledge, and the message if
+    /// this chunk has completed it.
+    pub fn on_chunk(
+        &mut self,
+        now: Micros,
+        name: OpId,
+        offset: usize,
+        total: usize,
+        chunk: Bytes,
+    ) -> Option<(usize, Option<JournalPacket>)> {
+        // The upper bits of an operation name the start of its node.
+        let is_stale = name >> 40 == self.name >> 40 && name < self.name;
+        if is_stale || total > MESSAGE_BYTES_MAX || offset + chunk.len() > total {
+            return None;
+        }
+        if name != self.name {
+            *self = Incoming { name, bytes: Vec::with_capacity(total), ..Incoming::default() };
+        }
+        self.heard_at = now;
+        if offset == self.through || (offset > self.through && self.early.len() < WINDOW_COUNT) {
+            self.early.insert(offset, chunk);
+        }
+        while let Some(chunk) = self.early.remove(&self.through) {
+            self.bytes.extend_from_slice(&chunk);
+            self.through += chunk.len();
+        }
+        let whole = (self.bytes.len() == total).then(|| Bytes::from(core::mem::take(&mut self.bytes)));
+        let decode = |whole: Bytes| JournalPacket::decode(&mut Reader::within(Some(&whole), &whole)).ok();
+        Some((self.through, whole.and_then(decode)))
+    }
+}
