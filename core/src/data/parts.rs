@@ -43,7 +43,14 @@ impl Parts {
     pub fn get(&mut self, id: PartId) -> &mut dyn Part {
         match id {
             PartId::Available => &mut self.available,
-            PartId::Journal | PartId::Following => &mut self.journals,
+            PartId::Journal
+            | PartId::Acceptor
+            | PartId::Answers
+            | PartId::Steps
+            | PartId::Snapshot
+            | PartId::Listing
+            | PartId::Import
+            | PartId::Expiry => &mut self.journals,
             PartId::Scan => &mut self.scans,
             PartId::Replica => &mut self.replica,
             PartId::Handoff | PartId::Transfer | PartId::AntiEntropy => self.repair.part(id),

@@ -19,9 +19,22 @@ const SEEN_COUNT_MAX: usize = 4_096;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PartId {
     Available,
+    /// The timers of the journals, the records that they read, and the replies that wait for the log.
     Journal,
-    /// Catch-up and the sweep of journals.
-    Following,
+    /// Votes that wait for the log.
+    Acceptor,
+    /// A sole owner's answers to peers that wait for the log.
+    Answers,
+    /// Pages of steps for an owner that is behind.
+    Steps,
+    /// Pages of a snapshot for such an owner.
+    Snapshot,
+    /// Pages of strong keys for a client.
+    Listing,
+    /// Pages of registers for a leader.
+    Import,
+    /// Pages of a journal's expired keys.
+    Expiry,
     Replica,
     Handoff,
     Transfer,
@@ -47,6 +60,7 @@ impl Token {
     pub fn priority(self) -> Priority {
         match self.part {
             PartId::Available | PartId::Journal | PartId::Replica | PartId::Scan => Priority::Foreground,
+            PartId::Steps | PartId::Listing | PartId::Import => Priority::Foreground,
             _ => Priority::Background,
         }
     }

@@ -91,7 +91,7 @@ impl Shard {
     pub fn run_job(job: StepJob, lock: &mut ShardLock<'_>, tools: Tools<'_>) -> Micros {
         journal::run_job(
             job,
-            &mut |work| lock(&mut |shard| work(&mut shard.cx, &mut shard.parts.journals)),
+            &mut |work| lock(&mut |shard| work(shard.parts.journals.lend(&mut shard.cx, job))),
             tools,
         )
     }

@@ -114,6 +114,12 @@ impl Context {
     pub fn has_journals(&self, id: KeyspaceId) -> bool {
         self.is_strong(id) && self.view().extension.is_in_force()
     }
+    /// Whether a journal exists, and is this shard's. A peer may know another topology, or another number of shards.
+    pub fn serves_journal(&self, id: JournalId) -> bool {
+        self.view().partition(id.partition).is_some()
+            && self.serves(id.partition)
+            && self.has_journals(id.keyspace)
+    }
     /// What happens to concurrent values in a keyspace.
     #[inline]
     pub fn resolve(&self, id: KeyspaceId) -> Resolve {

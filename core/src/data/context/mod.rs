@@ -19,11 +19,11 @@ pub use merging::{Ack, Origin, refusal_of};
 use super::client::{Refusal, Reply, RequestId};
 use super::io::{Config, Counters, Outbox, Output, ToControl};
 use super::pending::{OpIds, PartId, Token};
-use super::store::{JournalId, Miss, PageRange, PageResult, Paging, ReadResult, Store};
+use super::store::{Miss, PageRange, PageResult, Paging, ReadResult, Store};
 use super::timers::{Timer, Timers};
 use super::transport::{Peers, Transport};
 use crate::base::trace::Trace;
-use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Micros, Now, PartitionId, Random};
+use crate::base::{Bug, Epoch, MemberId, Micros, Now, PartitionId, Random};
 use crate::message::{DataMessage, JournalPacket, OpId, PAGE_COUNT_MAX};
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView};
 use crate::version::{Hlc, Stamp};
@@ -86,12 +86,6 @@ pub struct Context {
     pub transport: Transport,
     /// Only `repair` changes it.
     pub status: PartitionStatus,
-    /// Some keys whose trees transactions have found incomplete. Only `journal` uses it.
-    pub unindexed: VecDeque<(JournalId, Bytes)>,
-    /// Of the keyspaces that have limits. Only `journal` uses it.
-    pub caches: BTreeMap<KeyspaceId, CacheUse>,
-    /// Until then transactions are expected to miss memory, because one has. Only `journal` uses it.
-    pub cold_until: Micros,
     /// For the store and the shard. Parts send and reply.
     pub out: Outbox,
     pressures: Pressures,
@@ -256,15 +250,4 @@ impl Context {
             self.tell_control(ToControl::SawEpoch { from, epoch });
         }
     }
-}
-
-/// What the partitions that a shard owns hold of a cache.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct CacheUse {
-    pub partition_count: u64,
-    pub bytes: u64,
-    /// Those of the partitions that have nothing to evict.
-    pub pinned_bytes: u64,
-    /// Those of the largest partition.
-    pub largest_bytes: u64,
 }

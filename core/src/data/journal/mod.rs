@@ -1,242 +1,102 @@
-//! Strong keyspaces: the owners of each partition decide a journal of numbered steps, one at a time and by a majority. A proposer
-//! runs commands and scripts once, and a step carries only the records that they have changed. There is no election and no lease.
+//! Strong keyspaces. Each partition has a *journal*, a replicated log whose entries are called *steps*. Its
+//! leader runs commands and scripts once, and a step carries only the records that they have changed.
 //!
 //! ```text
-//!  line        where the client is: transactions gather into a request, and wait for as long as work goes on
-//!  asking      the request goes to the first owner that is up, and to the next one only if that is silent
-//!  admitting   at that owner: keeps requests while it works, and gives them back when it cannot
-//!  proposing   gets promises, and recovers what was accepted before
-//!  making      runs requests on the applied `records`, and makes a step of their changes; a `job` does that for a long one
-//!  deciding    has a step accepted by a majority, and answers
-//!  scripts     the texts of scripts, which requests name by their hash
-//!  alone       the short way of a sole owner
-//!  batch       runs one client's transactions there and in reads, and makes its reply
-//!  voting      at each owner: promises and accepts
-//!  applying    applies what is decided
-//!  still       asks a peer whether it is still at work, and sends again only what it lacks
-//!  reading     runs reads outside a step, once one of the `rounds` has shown how far the journal goes; `forwarding` has an owner do that
-//!  loading     reads records ahead of their transactions
-//!  following   an owner that is behind fetches steps, or copies the records
-//!  comparing   owners tell each other how far they are, and drop the steps that all have
-//!  inheriting  a new or refilled owner takes over the votes of the others
-//!  forks       two members have applied different steps: which of them gives way, and when
-//!  importing   the first steps of a journal take in the registers of format 1
-//!  indexing    builds the trees of large collections of format 2
-//!  expiring    the time of a step, and the sweep of expired keys
-//!  evicting    keeps caches within their limits
-//!  waiting     blocked clients, and who tells them that a key has elements
-//!  listening   the change feed, for notifications and tracking; `feeding` is the owners' part
+//!  a write:  client ──▶ inbox ──▶ execute ──▶ paxos ──▶ inbox answers ──▶ client replies
+//!  a read:   paxos (read index) ──▶ reads ──▶ execute          at a node that is no owner: client forwards it
 //! ```
 //!
-//! [`Journals`] owns all that is in flight. What is durable is in `store/journal.rs`. The rules that make it safe:
+//! [`Journals`] only routes. Each part below owns its state, and imports only those above it:
 //!
-//! - **Nothing is answered before a majority has accepted its step**, of both sets while a partition moves.
-//! - **An owner accepts across a gap, and keeps every step that it has not applied.** So one that lags votes at once.
-//! - **A step is applied only when its name is known to be decided**, not its index alone.
-//! - **No step is made under a smaller ballot than the one before it**, for owners compare steps by their names.
-//! - **A request is carried out once.** Its node stamps it once, and the journal remembers the last stamp of each node.
-//! - **Messages name the epoch in which the owners last changed.** A voter that knows other owners does not answer.
+//! | part | job |
+//! | --- | --- |
+//! | `paxos` | commits steps and applies them in order; it has the rules that make this safe |
+//! | `schedule` | lists the journals that have work left in this turn |
+//! | `clock` | tells the time of a step |
+//! | `caller` | a waiting client and its reply |
+//! | `responder` | holds the answers of a sole owner until its writes are durable |
+//! | `upkeep` | decides when expired keys are swept and caches evict |
+//! | `execute` | runs transactions, and makes a step of their changes |
+//! | `inbox` | holds the requests at a leader, and carries each out once |
+//! | `client` | gets the transactions of this node's clients to a leader |
+//! | `reads` | runs reads without a step |
+//! | `migrate` | imports the registers of format 1, and builds the trees that format 2 lacks |
+//! | `waiters` | wakes blocked clients |
+//! | `feed` | tells what each step has changed |
+//! | `parts` | passes the events of `paxos` to the others |
 //!
-//! Source: Multi-Paxos (Lamport, "Paxos Made Simple", §3). Differs: one undecided step at a time; reads as in Raft's thesis, §6.4,
-//! but at any owner.
+//! What is durable is in `store/journal.rs`, the durations are in `timing.rs`, and `transport` carries the
+//! messages.
 
-mod admitting;
-mod alone;
-mod applying;
-mod asking;
-mod batch;
-mod comparing;
-mod deciding;
-mod evicting;
-mod expiring;
-mod feeding;
-mod following;
-mod forks;
-mod forwarding;
-mod importing;
-mod indexing;
-mod inheriting;
-mod job;
-mod line;
-mod listening;
-mod loading;
-mod making;
-mod proposing;
-mod reading;
-mod records;
-mod rounds;
-mod scripts;
-mod still;
-mod voting;
-mod waiting;
+mod caller;
+mod client;
+mod clock;
+mod execute;
+mod feed;
+mod inbox;
+mod migrate;
+mod parts;
+mod paxos;
+mod reads;
+mod responder;
+mod schedule;
+mod upkeep;
+mod waiters;
 
-pub use expiring::ended_range;
-pub use inheriting::Inherited;
-pub use job::run_job;
-pub use making::Tools;
+pub use execute::{Loan, Tools, run_job};
+pub use paxos::Inherited;
+pub use upkeep::ended_range;
 
-use super::calls::{is_of_slot, transactions_of};
-use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, Reply};
+use super::calls::{StepFacts, is_of_slot, transactions_of};
+use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, RequestId, Requester};
 use super::context::{Context, Envelope, Part};
-use super::pending::{Continuations, Ops, PartId, Token};
-use super::store::{ByJournal, JournalId, PageRange, PageRead, PageResult, Paging, ReadResult, Until};
+use super::io::StepJob;
+use super::pending::{PartId, Token};
+use super::store::{JournalId, PageResult, ReadResult};
 use super::timers::Timer;
-use crate::base::{MemberId, Members, Micros, Order, PartitionId, Random, VecMap};
-use crate::data::transport::DiskWait;
-use crate::message::{JournalMessage as Message, JournalPacket, KeyRange, OpId, RefusedWhy};
-use crate::quorum::Electorate;
-use crate::ring::Liveness;
-use crate::value::{Stop, Transaction};
-use crate::version::{Actor, Hlc};
-use alloc::{collections::VecDeque, vec::Vec};
+use super::timing::IMPORT_TIMEOUT;
+use super::transport::heartbeat_pause;
+use crate::base::trace::{Answered, Ended, Verb};
+use crate::base::{BTreeSet, Epoch, MemberId, Micros, Order, PartitionId, Random};
+use crate::message::{Awaited, Decline, JournalMessage as Message, JournalPacket, JournalRequest};
+use crate::message::{KeyRange, OpId, RefusedWhy};
+use crate::value::{Transaction, Version, WriteSet};
+use crate::version::{Hlc, Stamp};
+use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
-use following::Follower;
-use forwarding::Forward;
-use inheriting::Heirs;
-use line::{Asked, Caller, Line};
-use proposing::Proposer;
-use reading::{Load, Reads};
-use rounds::Round;
-use scripts::Scripts;
-use waiting::Waiters;
+use caller::{Caller, Submission};
+use execute::{Built, Loading, job_in, journal_of};
+use inbox::Pending;
+use parts::Parts;
+use paxos::{Demand, Replica, ReplyTo, Turn, check_epoch, check_majority, is_sole_owner, may_lead};
+use reads::Reader;
 
-const PART: PartId = PartId::Journal;
-
-/// What is in flight for one journal.
-#[derive(Debug, Clone, Default)]
-struct Live {
-    line: Line,
-    proposer: Proposer,
-    reads: Reads,
-    follower: Follower,
-    /// Whether it is in [`Journals::asking`], and whether in [`Journals::stepping`].
-    is_due: [bool; 2],
-}
-
-/// An operation that waits for peers or for the disk.
-#[derive(Debug, Clone)]
-enum Running {
-    /// A request, or the pause before the next one.
-    Line(JournalId),
-    Proposer(JournalId),
-    /// From that member, since then.
-    Fetch(JournalId, MemberId, Micros),
-    Round(Round),
-    Load(Load),
-    Forward(Forward),
-}
-
-/// Who waits for a record to be read. It is then in a cache.
-#[derive(Debug, Clone, Copy)]
-enum AfterRead {
-    Request(JournalId, Actor, Hlc),
-    Load(OpId),
-}
-
-#[derive(Debug, Clone)]
-enum AfterPage {
-    /// Send it to an owner that is behind.
-    Fetch(Asker, PageRead),
-    /// List its keys from that hash on, if the journal is still of that generation.
-    List(Asker, KeyRange, u64),
-    /// Send these registers, from that hash on.
-    Registers(Asker, u32),
-    /// The first expired keys are in a cache.
-    Sweep(JournalId),
-}
-
-#[derive(Debug, Clone)]
-enum AfterSync {
-    Say(Asker, Message, Until),
-    /// `Refusal`: what the client hears if the write fails.
-    Reply(Caller, Reply, Refusal, Until),
-}
-
-/// The sender of a message, with its journal and its operation.
-#[derive(Debug, Clone, Copy)]
-struct Asker {
-    id: JournalId,
-    from: MemberId,
-    op: OpId,
-}
-
+/// All journals of a shard.
 #[derive(Debug, Clone)]
 pub struct Journals {
-    live: ByJournal<Live>,
-    ops: Ops<Running>,
-    reads: Continuations<AfterRead>,
-    /// For clients, and for the background.
-    pages: [Continuations<AfterPage>; 2],
-    syncs: Continuations<AfterSync>,
-    /// Journals whose requests and reads begin at the end of this turn, so that they share messages.
-    asking: Vec<JournalId>,
-    /// Journals that may have a step to make, or reads to run.
-    stepping: VecDeque<JournalId>,
-    /// Steps have used up the driver's turn.
-    is_yielding: bool,
-    /// Transactions in all lines, and reads before the end of their round.
-    waiting_count: usize,
-    fetch_count: usize,
-    heirs: Heirs,
-    waiters: Waiters,
-    listener: listening::Listener,
-    backlog: feeding::Backlog,
-    scripts: Scripts,
-    /// No slice of an index is asked for before then.
-    indexes_at: Micros,
-    /// Picks the next peer to compare with.
-    turn: u64,
-    /// Of the last repair round, by group.
-    targets: VecMap<u8, comparing::Targets>,
-    /// In the ballots and requests of this start.
-    nonce: u64,
-    /// The latest end of a key that a step of this shard has removed as expired, in Unix milliseconds.
-    removed_end_ms: u64,
+    paxos: Replica<Parts>,
+    parts: Parts,
 }
 
 impl Journals {
     pub fn new(cx: &Context) -> Journals {
-        Journals {
-            live: ByJournal::default(),
-            ops: Ops::default(),
-            reads: Continuations::new(PART),
-            pages: [PART, PartId::Following].map(Continuations::new),
-            syncs: Continuations::new(PART),
-            asking: Vec::new(),
-            stepping: VecDeque::new(),
-            is_yielding: false,
-            waiting_count: 0,
-            fetch_count: 0,
-            heirs: Heirs::default(),
-            waiters: Waiters::default(),
-            listener: Default::default(),
-            backlog: Default::default(),
-            scripts: Scripts::default(),
-            indexes_at: Micros(0),
-            turn: 0,
-            targets: VecMap::new(),
-            nonce: Random::named(cx.config().entropy, "journals").next_u64(),
-            removed_end_ms: 0,
-        }
+        let nonce = Random::named(cx.config().entropy, "journals").next_u64();
+        Journals { paxos: Replica::new(nonce), parts: Parts::new(nonce) }
     }
-    #[inline]
-    pub fn op_count(&self) -> usize {
-        self.ops.len() + self.waiting_count
-    }
-    pub fn removed_end_ms(&self) -> u64 {
-        self.removed_end_ms
-    }
+
+    // --- clients ---
+
     /// A client reads, changes or lists keys of a strong keyspace.
     pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
         let keyspace = client.keyspace;
         if let Op::Scan { partition, from_hash: from, limit, with_expired } = op {
             let range = KeyRange { from, limit, with_expired };
-            return self.start_list(cx, client, JournalId { partition, keyspace }, range);
+            return self.parts.forwarder.list(cx, JournalId { partition, keyspace }, client, range);
         }
         let key = op.key().map_or(&[][..], |key| key);
         let id = JournalId { partition: cx.view().partition_of(keyspace, key), keyspace };
         if let Op::Wait(wait) = op {
-            return self.waiters.park(cx, id, client.id, *wait);
+            return self.parts.waiters.park(cx, id, client.id, *wait);
         }
         let is_scattered = |transaction: &Transaction| {
             !cx.view().extension.is_single(keyspace)
@@ -248,7 +108,7 @@ impl Journals {
             return cx.refuse(client.id, Refusal::CrossSlot);
         }
         let (transactions, reply_kind) = match transactions_of(op) {
-            Ok(asked) => asked,
+            Ok(parsed) => parsed,
             Err(refusal) => return cx.refuse(client.id, refusal),
         };
         let write_count = transactions.iter().filter(|transaction| transaction.may_write()).count();
@@ -259,380 +119,503 @@ impl Journals {
             // Its client may have given up and written something newer through another node.
             return cx.refuse(client.id, MAY_BE_OLD);
         }
-        if transactions.len() > 1 && (may_write || is_alone(cx, id.partition)) {
-            batch::prefetch(cx, id, &transactions);
+        if transactions.len() > 1 && (may_write || is_sole_owner(cx, id.partition)) {
+            execute::prefetch(cx, id, &transactions);
         }
-        let asked = Asked { caller: Caller::new(cx, client, reply_kind), transactions };
-        let Some(asked) = self.run_alone(cx, id, asked, may_write) else { return };
-        match within_reach(cx, id.partition) {
+        let submission = Submission { caller: Caller::new(cx, client, reply_kind), transactions };
+        let Some(submission) = self.run_alone(cx, id, submission, may_write) else { return };
+        match check_majority(cx, id.partition) {
             Err(refusal) => cx.refuse(client.id, refusal),
-            Ok(()) if may_write => self.queue(cx, id, asked),
-            Ok(()) => self.start_read(cx, id, asked),
+            Ok(()) if may_write => self.parts.submit(cx, Some((id, submission))),
+            Ok(()) if reads::can_read(cx, id) => self.add_reader(id, Reader::Client(submission)),
+            Ok(()) => {
+                let fallback = self.parts.forwarder.read(cx, id, submission);
+                self.parts.submit(cx, fallback);
+            }
         }
     }
-    pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: JournalPacket) {
-        let Some(message) = cx.receive_journal(head.from, head.partition, message) else { return };
-        let JournalPacket { op, since, keyspace, message: word, .. } = message;
-        let asker = Asker { id: JournalId { partition: head.partition, keyspace }, from: head.from, op };
-        match word {
-            Message::Heartbeat(list) => return self.on_still(cx, asker, list),
-            Message::HeartbeatAck { missing, .. } => return self.on_here(cx, asker, &missing),
-            Message::Chunk { .. } | Message::ChunkAck { .. } => return,
-            Message::ReadIndex(list) => return rounds::on_probe(cx, asker, &list),
-            Message::ReadIndexReply(heads) => return self.on_heads(cx, asker.from, op, heads),
-            Message::Listen(list) => return self.backlog.on_listen(cx, asker, &list),
-            Message::FeedHeads(heads) => return self.listener.on_heads(cx, asker, &heads),
-            Message::Missed { after } => return self.on_missed(cx, asker, after),
-            Message::Changes(steps) => return self.listener.on_changes(cx, asker, steps),
-            Message::Compare(digest) => return self.on_compare(cx, asker, digest),
-            Message::Positions { steps, wants_answer } => {
-                return self.on_positions(cx, asker, &steps, wants_answer);
-            }
+
+    /// Tries the short way of a sole owner, on which transactions run as they arrive. Returns them untouched
+    /// if they have to take the usual way.
+    #[inline]
+    fn run_alone(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        submission: Submission,
+        may_write: bool,
+    ) -> Option<Submission> {
+        let Parts { batcher, executor, responder, waiters, backlog, .. } = &mut self.parts;
+        // A job needs still records, and may renew a key that seems expired. Writes keep their order.
+        if !is_sole_owner(cx, id.partition)
+            || !cx.store.keeps_no_steps(id)
+            || cx.store.has_registers(id)
+            || self.paxos.awaited_job(id).is_some()
+            || (may_write && !batcher.is_idle(id))
+            || may_lead(cx, id).is_err()
+        {
+            return Some(submission);
+        }
+        let stamp = if may_write { cx.next_hlc() } else { Hlc(0) };
+        let step =
+            (id, self.paxos.sole_ballot(cx, id), Version { actor: batcher.actor(cx), stamp, index: 0 });
+        let on_applied = |cx: &mut Context, set: &WriteSet, before| {
+            waiters.on_changes(cx, id, set.records());
+            backlog.on_write_set(cx, responder, (id, before), set);
+        };
+        let ran = executor.run_alone(cx, step, &submission.transactions, may_write, on_applied);
+        let Some((verdicts, time_ms)) = ran else { return Some(submission) };
+        if cx.trace.on() {
+            trace_alone(cx, id, &submission, may_write);
+        }
+        let facts = StepFacts { time_ms, acks: 1, stamp: Some(Stamp { hlc: stamp, member: cx.me() }) };
+        responder.reply(cx, id, submission, verdicts, facts);
+        None
+    }
+
+    fn add_reader(&mut self, id: JournalId, reader: Reader) {
+        self.paxos.add_reader(id, reader);
+        self.parts.schedule.send_soon(id);
+    }
+
+    /// The client of these requests is gone.
+    pub fn on_hung_up(&mut self, first: RequestId, last: RequestId) {
+        self.parts.batcher.on_hung_up(first, last);
+    }
+
+    /// See [`super::Shard::want_feed`].
+    pub fn want_feed(&mut self, cx: &mut Context) {
+        self.parts.listener.want(cx);
+    }
+
+    /// The time of a blocked client is over.
+    pub fn end_waits(&mut self, cx: &mut Context) {
+        self.parts.waiters.on_timer(cx);
+    }
+
+    // --- peers ---
+
+    pub fn on_message(&mut self, cx: &mut Context, head: Envelope, packet: JournalPacket) {
+        let Some(packet) = cx.receive_journal(head.from, head.partition, packet) else { return };
+        let JournalPacket { op, since, keyspace, message, .. } = packet;
+        let id = JournalId { partition: head.partition, keyspace };
+        let (from, parts) = (ReplyTo { id, member: head.from, op }, &mut self.parts);
+        match message {
+            // These name no keyspace, or their receivers check it.
+            Message::Heartbeat(list) => self.on_heartbeat(cx, from, list),
+            Message::HeartbeatAck { missing, .. } => self.on_lost(cx, from, &missing),
+            Message::Listen(list) => parts.backlog.on_listen(cx, from, &list),
+            Message::Missed { after } => parts.backlog.on_missed(cx, &mut parts.responder, from, after),
+            Message::FeedHeads(heads) => parts.listener.on_heads(cx, from, &heads),
+            Message::Changes(steps) => parts.listener.on_changes(cx, from, steps),
+            Message::ReadIndex(_)
+            | Message::ReadIndexReply(_)
+            | Message::Compare(_)
+            | Message::Positions { .. } => self.paxos.on_message(cx, parts, from, since, message),
             // The sender knows a newer topology, and asks again.
-            _ if !cx.has_journals(keyspace) => return,
+            _ if !cx.has_journals(keyspace) => {}
+
             Message::Answer { .. } | Message::Declined { .. } | Message::Keys { .. }
-                if self.is_forward(op) =>
+                if parts.forwarder.has_op(op) =>
             {
-                return self.on_forwarded(cx, asker, word);
+                let fallback = parts.forwarder.on_message(cx, from, message);
+                parts.submit(cx, fallback);
             }
-            Message::Answer { attempt, bytes } => return self.on_answer(cx, asker, attempt, &bytes),
-            Message::Abandoned { stamp, numbers } => return self.on_abandoned(asker, stamp, numbers),
+            Message::Answer { attempt, bytes } => {
+                let (due, internal) = parts.batcher.on_answer(cx, from, attempt, &bytes);
+                parts.schedule.send_soon(due);
+                for verdict in internal {
+                    if parts.indexer.on_verdict(&verdict) {
+                        parts.index_next(cx);
+                    }
+                }
+            }
             Message::Declined { attempt, why, may_be_done } => {
-                return self.on_declined(cx, asker, attempt, why, may_be_done);
+                parts.schedule.send_soon(parts.batcher.on_declined(cx, from, (attempt, why, may_be_done)))
             }
-            Message::Keys { from, entries, next, .. } => {
-                return self.on_registers(cx, asker, from, (entries, next));
+            Message::Request(request) => self.admit(cx, from, since, request),
+            Message::Abandoned { stamp, numbers } => parts.inbox.on_abandoned(from, stamp, numbers),
+            Message::Read(_) | Message::List(_) => {
+                if let Some(reader) = Reader::of_peer(cx, from, message, check_epoch(cx, id, since)) {
+                    self.add_reader(id, reader);
+                }
             }
-            Message::Promise(votes) => return self.on_promise(cx, asker, *votes),
-            Message::Accepted { ballot, index, is_stored, applied } => {
-                return self.on_accepted(cx, asker, (ballot, index), is_stored, applied);
-            }
-            Message::Rejected { ballot, promised } => return self.on_rejected(cx, asker, ballot, promised),
-            Message::Refused(why) => return self.on_refused(cx, asker, why),
-            Message::Commit { id, truncate_to } => return self.on_decided(cx, asker, id, truncate_to),
-            Message::Fetch { from, cursor, bytes_max } => {
-                return self.on_fetch(cx, asker, from, cursor, bytes_max);
-            }
-            Message::Page(page, history) => return self.on_fetched(cx, asker, *page, history),
-            Message::Watch { hash, kind } => {
-                return self.waiters.on_watch(cx, asker, hash, kind);
-            }
-            Message::Wake { hash, kind, count } => {
-                return self.waiters.on_wake(cx, (asker.id, hash, kind), count);
-            }
-            Message::Inherit { after } => return self.on_inherit(cx, asker, since, after),
-            Message::Inheritance(votes, history) => return self.on_inheritance(cx, asker, *votes, history),
-            _ => {}
-        }
-        match (word, voting::judge(cx, asker.id, since)) {
-            (Message::Request(ask), judged) => self.on_ask(cx, asker, ask, judged),
-            (Message::Nudge { through }, Ok(())) => self.nudge_proposer(cx, asker.id, through),
-            (Message::Prepare { ballot, after }, Ok(())) => self.on_prepare(cx, asker, ballot, after),
-            (Message::Accept { ballot, step, is_recovered, truncate_to }, Ok(())) => {
-                self.on_accept(cx, asker, (ballot, &step), is_recovered, truncate_to);
-            }
-            (Message::ListRegisters { from }, Ok(())) => self.on_list_registers(cx, asker, from),
-            (word @ (Message::Read(_) | Message::List(_)), judged) => self.on_query(cx, asker, word, judged),
-            (_, Err(why)) => say(cx, asker, Message::Refused(why)),
-            (_, Ok(())) => {}
+            Message::ListRegisters { from: first } => parts.importer.on_list(cx, from, since, first),
+            Message::Watch { hash, kind } => parts.waiters.on_watch(cx, from, hash, kind),
+            Message::Wake { hash, kind, count } => parts.waiters.on_wake(cx, (id, hash, kind), count),
+            _ => self.paxos.on_message(cx, parts, from, since, message),
         }
     }
-    fn on_refused(&mut self, cx: &mut Context, asker: Asker, why: RefusedWhy) {
-        if let RefusedWhy::StaleEpoch(epoch) = why {
-            cx.saw_epoch(asker.from, epoch);
+
+    /// A node asks this one to lead its request.
+    fn admit(&mut self, cx: &mut Context, from: ReplyTo, since: Epoch, request: Box<JournalRequest>) {
+        let (id, parts) = (from.id, &mut self.parts);
+        if !parts.inbox.is_new(cx, id, &request) {
+            return;
         }
-        match self.ops.get(asker.op) {
-            Some(Running::Proposer(id)) => self.on_voter_refused(cx, *id, asker.from, why),
-            Some(Running::Fetch(id, ..)) => self.give_up_fetch(cx, *id, why == RefusedWhy::DiskFull),
-            _ => {} // It is asked again.
+        let other_leader = self.paxos.redirect(cx, id, &request.passed_over);
+        let standing = check_epoch(cx, id, since).and_then(|()| may_lead(cx, id)).map(|()| other_leader);
+        if parts.inbox.admit(cx, &mut parts.executor, (from, request), standing) {
+            self.paxos.wake(cx, parts, id);
         }
     }
+
+    // --- heartbeats ---
+
+    /// Asks the peers that owe answers whether they still hold the questions.
+    pub fn send_heartbeats(&mut self, cx: &mut Context) {
+        let mut list = Vec::new();
+        let is_waiting = self.parts.batcher.list_outstanding(cx, &mut list)
+            | self.parts.forwarder.list_outstanding(cx, &mut list)
+            | self.paxos.list_outstanding(cx, &mut list);
+        let is_waiting = is_waiting || self.parts.reads.op_count() > 0;
+        cx.send_heartbeats(&mut list);
+        list.iter().for_each(|it| self.paxos.check_source(cx, &mut self.parts, it.op));
+        if is_waiting {
+            cx.heartbeats_soon();
+        }
+    }
+
+    /// Tells a peer which of its questions no part holds.
+    fn on_heartbeat(&mut self, cx: &mut Context, peer: ReplyTo, mut list: Vec<Awaited>) {
+        let (next_at, mut held) = (cx.now().mono + heartbeat_pause(list.len()), None);
+        list.retain(|&Awaited { partition, keyspace, op, .. }| {
+            let from = ReplyTo { id: JournalId { partition, keyspace }, op, ..peer };
+            if cx.view().partition(partition).is_none() || !cx.serves(partition) {
+                return false; // The answer tells the sender how many shards this node has.
+            }
+            if op == 0 {
+                if cx.has_journals(keyspace) {
+                    self.paxos.on_leader_heartbeat(cx, from.id, peer.member, next_at);
+                }
+                return false;
+            }
+            !(self.parts.inbox.holds(from)
+                || self.paxos.holds_new_read(from)
+                || self.parts.reads.holds_loaded(from)
+                || held.get_or_insert_with(|| self.held_ops(cx, peer)).contains(&op))
+        });
+        peer.send(cx, cx.transport.heartbeat_ack(list));
+    }
+
+    /// Returns the operations of a peer whose answers wait for the disk, for a read index, or to be sent.
+    fn held_ops(&self, cx: &Context, peer: ReplyTo) -> BTreeSet<OpId> {
+        let Parts { responder, reads, importer, .. } = &self.parts;
+        let on_disk = responder.held().chain(reads.held()).chain(importer.held());
+        let ops = on_disk.filter(|to| to.member == peer.member).map(|to| to.op);
+        let queued = cx.transport.queued_ops(peer.member, peer.id.partition);
+        ops.chain(self.paxos.held_ops(peer.member)).chain(queued).collect()
+    }
+
+    /// Passes each question that a peer does not hold to the part that has asked it.
+    fn on_lost(&mut self, cx: &mut Context, peer: ReplyTo, missing: &[Awaited]) {
+        for &Awaited { op, attempt, .. } in missing {
+            self.parts.batcher.on_lost(cx, ReplyTo { op, ..peer }, attempt);
+            self.paxos.on_lost(cx, &mut self.parts, peer.member, op, attempt);
+            let fallback = self.parts.forwarder.on_lost(cx, op, attempt);
+            self.parts.submit(cx, fallback);
+        }
+    }
+
+    // --- the end of a turn ---
 
     /// Whether [`Journals::begin_requests`] or [`Journals::make_steps`] has something to do.
     #[inline]
     pub fn is_due(&self) -> bool {
-        !self.asking.is_empty() || (!self.stepping.is_empty() && !self.is_yielding)
+        self.parts.schedule.is_due()
     }
-    /// Sends what has gathered during a turn.
+
+    /// Sends the requests and reads that have gathered during a turn.
     pub fn begin_requests(&mut self, cx: &mut Context) {
-        let ids = core::mem::take(&mut self.asking);
-        for &id in &ids {
-            self.live.get_mut(id).is_due[0] = false;
-            self.begin_request(cx, id);
-        }
-        self.begin_round(cx, &ids);
+        let ids = self.parts.schedule.take_to_send();
+        ids.iter().for_each(|id| self.parts.batcher.begin_request(cx, *id));
+        self.paxos.begin_reads(cx, &mut self.parts, &ids);
     }
-    /// Makes the steps, runs the reads and applies the slices that are due, until they have used up the turn.
+
+    /// Applies the slices, runs the reads and makes the steps that are due, until they have used up the turn.
     pub fn make_steps(&mut self, cx: &mut Context, tools: &mut Tools<'_>) {
-        if self.is_yielding {
-            return;
-        }
-        // Those that come again meanwhile wait behind the messages of this shard to itself.
-        for _ in 0..self.stepping.len() {
-            let Some(id) = self.stepping.pop_front() else { return };
-            self.live.get_mut(id).is_due[1] = false;
-            self.is_yielding |= self.apply_slice(cx, id);
-            self.run_loaded(cx, id, tools);
-            self.propose(cx, id, tools);
-            if making::is_turn_over(&mut tools.meter) {
-                self.is_yielding = true;
+        let mut is_turn_used = false;
+        // A journal that is scheduled again meanwhile waits behind the messages of this shard to itself.
+        for _ in 0..self.parts.schedule.run_count() {
+            let Some(id) = self.parts.schedule.next_to_run() else { break };
+            is_turn_used |= self.paxos.apply_slice(cx, &mut self.parts, id);
+            self.parts.run_loaded(cx, id, tools);
+            self.lead(cx, id, tools);
+            if execute::is_turn_over(&mut tools.meter) {
+                is_turn_used = true;
                 break;
             }
         }
-        if self.is_yielding {
+        if is_turn_used {
+            self.parts.schedule.set_yielding(true);
             cx.timers.set(cx.now().mono + Micros(1), Timer::Steps);
         }
     }
+
     /// The driver has begun another turn.
     pub fn end_yielding(&mut self) {
-        self.is_yielding = false;
+        self.parts.schedule.set_yielding(false);
     }
-    fn ask_soon(&mut self, id: JournalId) {
-        if !core::mem::replace(&mut self.live.get_mut(id).is_due[0], true) {
-            self.asking.push(id);
+
+    // --- making steps ---
+
+    /// Lets the leader of a journal go on, and has the step made that it wants.
+    fn lead(&mut self, cx: &mut Context, id: JournalId, tools: &mut Tools<'_>) {
+        if !self.paxos.stays_leader(cx, &mut self.parts, id) {
+            return;
         }
-    }
-    fn step_soon(&mut self, id: JournalId) {
-        if !core::mem::replace(&mut self.live.get_mut(id).is_due[1], true) {
-            self.stepping.push_back(id);
+        self.parts.inbox.answer_duplicates(cx, &mut self.parts.responder, id);
+        let job = self.paxos.awaited_job(id).map(|name| job_in(id, name));
+        if job.is_some_and(|job| wanted_request(cx, &self.paxos, &self.parts, job).is_none()) {
+            self.paxos.end_job(cx, id);
+        }
+        let has_requests = !self.parts.inbox.waiting(id).is_empty();
+        let demand = Demand { has_requests, has_upkeep: self.parts.upkeep.is_due(id) };
+        match self.paxos.advance(cx, &mut self.parts, id, demand) {
+            None => {}
+            Some(Turn::Build { is_nudged }) => self.build(cx, id, is_nudged, tools),
+            Some(Turn::Import(name, pages)) => match migrate::import_step(cx, id, name, &pages) {
+                Some(step) => self.paxos.propose(cx, &mut self.parts, id, step, true),
+                None => self.paxos.step_down(cx, &mut self.parts, id, Decline::Refused(RefusedWhy::Storage)),
+            },
         }
     }
 
-    /// Only settings have changed for these sorted partitions. Their copies go on, and forks stay known.
-    pub fn pass_fence(&mut self, cx: &mut Context, partitions: &[PartitionId]) {
-        let since = cx.epoch();
-        for id in self.live.ids(&|id, _| partitions.binary_search(&id.partition).is_ok()) {
-            self.live.get_mut(id).follower.since = since;
+    /// Has the requests that are ready made into a step: in place, or by a job.
+    fn build(&mut self, cx: &mut Context, id: JournalId, is_nudged: bool, tools: &mut Tools<'_>) {
+        let Parts { inbox, executor, upkeep, backlog, .. } = &mut self.parts;
+        if let Some(preferred) = self.paxos.hand_back(cx, id) {
+            inbox.decline_waiting(cx, id, Decline::Prefers(preferred));
         }
-        for partition in partitions {
-            if let Some(noted) = cx.status.forked.get_mut(partition) {
-                *noted = since;
+        if self.paxos.begin_import(cx, id) {
+            return;
+        }
+        let ready = inbox.select_ready(cx, id);
+        if ready.is_empty() && !is_nudged {
+            return;
+        }
+        let (name, work) = (self.paxos.next_name(cx, id), ready.iter().map(Pending::work));
+        match executor.build(cx, (id, name, backlog.is_wanted()), work, upkeep.chores(id), tools) {
+            Some(built) => self.propose(cx, id, built),
+            None => {
+                let job = executor.begin_job(cx, id, name, ready[0].name());
+                self.paxos.await_job(cx, id, job);
             }
         }
     }
 
-    /// The view has changed.
-    pub fn on_view(&mut self, cx: &mut Context) {
-        for id in self.live.ids(&|_, _| true) {
-            self.revise_proposer(cx, id);
-            self.revise_follower(cx, id);
-            self.revise_request(cx, id);
+    /// Proposes the step of the first requests in the inbox.
+    fn propose(&mut self, cx: &mut Context, id: JournalId, built: Built) {
+        let (Built { step, answers, has_swept, removed_end_ms, timed_end_ms }, parts) =
+            (built, &mut self.parts);
+        if paxos::lacks_own_space(cx, &step) {
+            parts.inbox.on_own_disk_full(cx, id, &step, answers.len());
+            return parts.schedule.run_soon(id);
         }
-        self.tend_caches(cx);
-    }
-    /// Regular work.
-    pub fn tick(&mut self, cx: &mut Context) {
-        forks::report(cx);
-        self.tend_followers(cx);
-        self.begin_sweeps(cx);
-        self.tend_caches(cx);
-        self.begin_imports(cx);
-        self.index_next(cx);
-        self.heirs.forget_old(cx);
-        self.waiters.tick(cx);
-        self.listener.tick(cx);
-        self.backlog.tick(cx.now().mono);
-    }
-    /// See [`super::Shard::want_feed`].
-    pub fn want_feed(&mut self, cx: &mut Context) {
-        self.listener.want(cx);
-    }
-    /// The time of a blocked client is over.
-    pub fn end_waits(&mut self, cx: &mut Context) {
-        self.waiters.on_timer(cx);
+        parts.executor.note_expiries(cx, id, removed_end_ms, timed_end_ms);
+        parts.upkeep.on_proposed(id, has_swept);
+        parts.inbox.tie_to_step(cx, &mut parts.responder, (id, self.paxos.leader_op(id), step.id), answers);
+        self.paxos.propose(cx, parts, id, step, false);
     }
 
-    /// Reads a page: in lane 0 for a client, in lane 1 in the background.
-    fn read_page(
-        &mut self,
-        cx: &mut Context,
-        lane: usize,
-        (range, paging): (PageRange, Paging),
-        after: AfterPage,
-    ) {
-        cx.transport.begin_waits(DiskWait::Read, u32::from(lane == 0));
-        cx.read_page(range, paging, self.pages[lane].add(after));
+    /// Lends a job what it needs for a moment.
+    pub fn lend<'a>(&'a mut self, cx: &'a mut Context, job: StepJob) -> Loan<'a> {
+        let at = wanted_request(cx, &self.paxos, &self.parts, job);
+        let Parts { inbox, executor, backlog, .. } = &mut self.parts;
+        let work = at.map(|at| inbox.waiting(journal_of(job))[at].work());
+        Loan { cx, executor, work, is_followed: backlog.is_wanted() }
     }
-    /// Says something about applied records, once a crash cannot take them back.
-    fn say_when_safe(&mut self, cx: &mut Context, asker: Asker, word: Message) {
-        let until = cx.until(asker.id.keyspace);
-        match cx.store.is_applied_safe(asker.id, until) {
-            true => say(cx, asker, word),
-            false => self.say_after(cx, until, asker, word),
+
+    pub fn on_job_done(&mut self, cx: &mut Context, job: StepJob) {
+        let (id, built) = (journal_of(job), self.parts.executor.take_built(job));
+        let Some(at) = wanted_request(cx, &self.paxos, &self.parts, job) else { return };
+        self.paxos.end_job(cx, id);
+        self.parts.inbox.select(id, at);
+        match built {
+            Some(built) => self.propose(cx, id, built),
+            None => self.parts.schedule.run_soon(id),
         }
     }
-    /// Says something once all that is written now is that durable.
-    fn say_after(&mut self, cx: &mut Context, until: Until, asker: Asker, word: Message) {
-        cx.transport.begin_waits(until.into(), 1);
-        cx.store.wait(until, self.syncs.add(AfterSync::Say(asker, word, until)), None);
+
+    // --- views and regular work ---
+
+    /// The view has changed.
+    pub fn on_view(&mut self, cx: &mut Context) {
+        for id in self.journals_in_use() {
+            self.paxos.on_view(cx, &mut self.parts, id);
+            self.parts.batcher.revise(cx, id);
+        }
+        self.plan_evictions(cx);
     }
-    /// The proposer that is at work, or else the first owner that is up.
-    fn proposer_of(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
-        self.working_proposer(cx, id).or_else(|| proposers(cx, id.partition).first().copied())
+
+    /// Only settings have changed for these sorted partitions. Their snapshots go on, and forks stay known.
+    pub fn pass_fence(&mut self, cx: &mut Context, partitions: &[PartitionId]) {
+        let mut ids = self.journals_in_use();
+        ids.retain(|id| partitions.binary_search(&id.partition).is_ok());
+        self.paxos.pass_fence(cx, &ids, partitions);
     }
-    /// Asks that proposer to decide steps up to an index.
-    fn nudge(&self, cx: &mut Context, id: JournalId, through: u64) {
-        self.proposer_of(cx, id).into_iter().for_each(|to| send(cx, id, to, 0, Message::Nudge { through }));
+
+    /// Returns the journals of which any part keeps state.
+    fn journals_in_use(&self) -> Vec<JournalId> {
+        let Parts { schedule, upkeep, inbox, batcher, .. } = &self.parts;
+        let of_parts = schedule.journals().chain(upkeep.journals()).chain(inbox.journals());
+        let mut ids: Vec<JournalId> =
+            of_parts.chain(batcher.journals()).chain(self.paxos.journals()).collect();
+        ids.order_by_key(|id| (id.keyspace, id.partition));
+        ids.dedup();
+        ids
     }
-    /// In whose name this node asks. Another one after each start, for a stamp may have been lost with the power.
-    fn actor(&self, cx: &Context) -> Actor {
-        Actor::new(cx.me(), self.nonce)
+
+    /// Does the regular work of all parts.
+    pub fn tick(&mut self, cx: &mut Context) {
+        let now = cx.now().mono;
+        self.parts.inbox.tick(now);
+        self.paxos.tick(cx, &mut self.parts);
+        self.parts.upkeep.begin_sweeps(cx, &|cx, id| self.paxos.is_expected_leader(cx, id));
+        self.plan_evictions(cx);
+        for id in migrate::due_imports(cx, &|id| self.parts.upkeep.paused_until(id)) {
+            self.parts.upkeep.pause(id, now + IMPORT_TIMEOUT);
+            self.paxos.nudge(cx, id, cx.store.journal(id).applied().index + 1);
+        }
+        self.parts.index_next(cx);
+        self.parts.waiters.tick(cx);
+        self.parts.listener.tick(cx);
+        self.parts.backlog.tick(now);
+    }
+
+    fn plan_evictions(&mut self, cx: &mut Context) {
+        let is_led = |cx: &Context, id| self.paxos.is_expected_leader(cx, id);
+        for id in self.parts.upkeep.plan_evictions(cx, self.parts.executor.quotas_mut(), &is_led) {
+            self.paxos.on_nudge(cx, &mut self.parts, id, 0);
+        }
+    }
+
+    // --- for repair, garbage collection and the shard ---
+
+    /// Takes over the votes of `sources` in all journals of a partition, which has had its owners `since`
+    /// that epoch. It is called until it returns [`Inherited::All`].
+    pub fn inherit(
+        &mut self,
+        cx: &mut Context,
+        partition: PartitionId,
+        since: Epoch,
+        sources: &[MemberId],
+    ) -> Inherited {
+        self.paxos.inherit(cx, &mut self.parts, (partition, since), sources)
+    }
+
+    /// Compares the positions of its journals with the next peer.
+    pub fn compare_next(&mut self, cx: &mut Context) {
+        self.paxos.compare_next(cx);
+    }
+
+    /// Whether all other owners but `without` have applied what this node held when `round` first asked.
+    pub fn are_replicated(&mut self, cx: &mut Context, round: Envelope, without: MemberId) -> bool {
+        self.paxos.are_replicated(cx, round, without)
+    }
+
+    /// Returns the latest expiry of a key that a step of this shard has removed, in Unix milliseconds.
+    pub fn removed_end_ms(&self) -> u64 {
+        self.parts.executor.removed_end_ms()
+    }
+
+    #[inline]
+    pub fn op_count(&self) -> usize {
+        let Parts { batcher, forwarder, reads, .. } = &self.parts;
+        self.paxos.op_count() + batcher.op_count() + forwarder.op_count() + reads.op_count()
+    }
+
+    /// Checks the invariants of its parts, and those between them.
+    pub fn check(&self, cx: &Context) -> Result<(), &'static str> {
+        if self.parts.inbox.proposed_steps().any(|(id, step)| self.paxos.proposed_step(id) != Some(step)) {
+            return Err("requests wait for a commit only while their step is proposed");
+        }
+        self.paxos.check(cx).and(self.parts.batcher.check())
     }
 }
 
 impl Part for Journals {
     fn on_read(&mut self, cx: &mut Context, token: Token, _: &Bytes, _: ReadResult) {
-        cx.transport.end_wait(DiskWait::Read, true);
-        match self.reads.take(token) {
-            AfterRead::Request(id, actor, stamp) => self.on_request_loaded(cx, id, actor, stamp),
-            AfterRead::Load(op) => self.on_loaded(cx, op),
+        let parts = &mut self.parts;
+        match parts.executor.on_read(cx, token) {
+            Loading::Request(id, name) => {
+                if parts.inbox.on_loaded(cx, &mut parts.executor, id, name) {
+                    parts.schedule.run_soon(id);
+                }
+            }
+            Loading::Read(op) => {
+                let outcome = parts.reads.on_loaded(cx, &mut parts.executor, op);
+                parts.after_read(cx, outcome);
+            }
         }
     }
+
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
-        if token.part == PART {
-            cx.transport.end_wait(DiskWait::Read, true);
-        }
-        match (self.pages[usize::from(token.part != PART)].take(token), page) {
-            (AfterPage::Fetch(asker, read), page) => {
-                let page = page.ok().and_then(|page| cx.store.end_page(read, page));
-                following::send_page(cx, asker, page.map(Into::into).ok_or(RefusedWhy::Storage));
+        let parts = &mut self.parts;
+        match token.part {
+            PartId::Listing => parts.reads.on_page(cx, &mut parts.responder, token, page),
+            PartId::Import => parts.importer.on_page(cx, token, page),
+            PartId::Expiry => {
+                let id = parts.upkeep.on_page(token);
+                self.paxos.on_nudge(cx, parts, id, 0);
             }
-            (AfterPage::List(asker, range, generation), page) => {
-                self.list_keys(cx, asker, (range, generation), page)
-            }
-            (AfterPage::Registers(asker, from), Ok(page)) => importing::send_registers(cx, asker, from, page),
-            (AfterPage::Registers(..), _) => {}
-            (AfterPage::Sweep(id), _) => self.sweep_soon(cx, id),
+            _ => self.paxos.on_page(cx, token, page),
         }
     }
+
     fn on_sync(&mut self, cx: &mut Context, token: Token, is_durable: bool) {
-        match self.syncs.take(token) {
-            AfterSync::Say(asker, word, until) => {
-                cx.transport.end_wait(until.into(), true);
-                say(cx, asker, if is_durable { word } else { Message::Refused(RefusedWhy::Storage) });
-            }
-            AfterSync::Reply(caller, reply, _, until) if is_durable => {
-                cx.transport.end_wait(until.into(), true);
-                cx.reply(caller.client, reply);
-            }
-            AfterSync::Reply(mut caller, reply, refusal, until) => {
-                let (now, deadline) = (cx.now().mono, caller.deadline);
-                // Its time begins again while the disk goes on.
-                if deadline <= now && !cx.transport.is_disk_hung() && !cx.store.has_log_failed() {
-                    caller.renew(cx, now);
-                }
-                if deadline < caller.deadline && now < caller.deadline {
-                    let token = self.syncs.add(AfterSync::Reply(caller, reply, refusal, until));
-                    return cx.store.wait(until, token, Some(caller.deadline));
-                }
-                cx.transport.end_wait(until.into(), false);
-                cx.refuse(caller.client, refusal);
-            }
+        match token.part {
+            PartId::Acceptor => self.paxos.on_sync(cx, token, is_durable),
+            _ => self.parts.responder.on_sync(cx, token, is_durable),
         }
     }
+
     fn has_op(&self, op: OpId) -> bool {
-        self.ops.contains(op)
+        let Parts { batcher, forwarder, reads, .. } = &self.parts;
+        batcher.has_op(op) || self.paxos.has_op(op) || forwarder.has_op(op) || reads.has_op(op)
     }
+
+    // An operation belongs to one part, and the others ignore its timers.
+
     fn on_deadline(&mut self, cx: &mut Context, op: OpId) {
-        match self.ops.get(op) {
-            Some(Running::Line(id)) => self.expire_line(cx, *id),
-            Some(Running::Fetch(id, source, _)) => self.expire_fetch(cx, *id, *source),
-            Some(Running::Load(_)) => self.expire_load(cx, op),
-            Some(Running::Forward(_)) => self.expire_forward(cx, op),
-            _ => {}
-        }
+        let parts = &mut self.parts;
+        parts.schedule.send_soon(parts.batcher.on_deadline(cx, op));
+        parts.forwarder.on_deadline(cx, op);
+        parts.reads.on_deadline(cx, op);
+        self.paxos.on_deadline(cx, parts, op);
     }
+
     fn on_hedge(&mut self, cx: &mut Context, op: OpId) {
-        match self.ops.get(op) {
-            Some(Running::Line(id)) => self.tend_request(cx, *id),
-            Some(Running::Proposer(id)) => self.tend_proposer(cx, *id),
-            Some(Running::Round(_)) => self.hedge_round(cx, op),
-            Some(Running::Forward(_)) => self.tend_forward(cx, op),
-            _ => {}
+        let parts = &mut self.parts;
+        parts.schedule.send_soon(parts.batcher.on_hedge(cx, op));
+        let fallback = parts.forwarder.tick(cx, op);
+        parts.submit(cx, fallback);
+        self.paxos.on_hedge(cx, parts, op);
+        if let Some((id, status)) = self.paxos.begin_leader_tick(cx, op) {
+            let in_job = self.paxos.awaited_job(id).and(parts.executor.job_request(id));
+            let is_wanted = parts.inbox.tick_requests(cx, id, status, in_job);
+            self.paxos.end_leader_tick(cx, parts, id, is_wanted);
         }
     }
 }
 
-fn send(cx: &mut Context, id: JournalId, to: MemberId, op: OpId, word: Message) {
-    cx.send_journal(id, to, op, word);
+/// Returns the place of a job's request in the inbox, if the leader still waits for that job, the records
+/// stand still, and the request was not given back.
+fn wanted_request(cx: &Context, paxos: &Replica<Parts>, parts: &Parts, job: StepJob) -> Option<usize> {
+    let id = journal_of(job);
+    let is_wanted = paxos.awaited_job(id) == Some(job.name) && parts.executor.is_job_current(cx, job);
+    let name = parts.executor.job_request(id).filter(|_| is_wanted)?;
+    parts.inbox.waiting(id).iter().position(|pending| pending.name() == name)
 }
 
-fn say(cx: &mut Context, asker: Asker, word: Message) {
-    send(cx, asker.id, asker.from, asker.op, word);
-}
-
-/// Who decides the steps of a partition.
-fn electorate(cx: &Context, partition: PartitionId) -> Electorate {
-    use crate::base::Bug;
-    let state = cx.partition(partition);
-    if (cx.has_bug(Bug::MoveDecidedByOldOwners) && !cx.is_refilling())
-        || (cx.has_bug(Bug::LostStoreVotes) && state.next.is_empty())
-    {
-        return Electorate::new(state.owners.iter().copied());
-    }
-    Electorate::of_partition(cx.view(), partition).expect("the shard admits only partitions that exist")
-}
-
-/// Whether a journal never has keys, because its keyspace is single and lies in another partition.
-fn is_unused(cx: &Context, id: JournalId) -> bool {
-    cx.view().extension.is_single(id.keyspace) && cx.view().partition_of(id.keyspace, b"") != id.partition
-}
-
-/// Whether this node is the only owner of a partition, and stays that.
-#[inline]
-fn is_alone(cx: &Context, partition: PartitionId) -> bool {
-    let state = cx.partition(partition);
-    state.owners[..] == [cx.me()] && state.next.is_empty()
-}
-
-/// Whether a majority of a partition's owners can be reached.
-fn within_reach(cx: &Context, partition: PartitionId) -> Result<(), Refusal> {
-    if forks::is_unreported(cx, partition) {
-        return Err(Refusal::LossNotAccepted);
-    }
-    let (reachable, needed) = electorate(cx, partition).within_reach(|member| cx.view().is_usable(member));
-    if reachable < needed { Err(Refusal::ClusterDown { reachable, needed }) } else { Ok(()) }
-}
-
-/// Whether a member answers, as far as this node knows. Gossip may suspect one whose probes wait in a long queue.
-fn is_heard(cx: &Context, member: MemberId, partition: PartitionId) -> bool {
-    match cx.view().liveness_of(member) {
-        _ if member == cx.me() => true,
-        Liveness::Up => true,
-        Liveness::Down => false,
-        _ => cx.transport.is_recent(member, partition, cx.transport.heard_at(member, partition)),
-    }
-}
-
-/// Owners that may propose, the first one that is up before all others: if all nodes ask the same, no two of them are in each
-/// other's way. A suspected owner is left out while another one answers: it may carry a request out and never say so.
-fn proposers(cx: &Context, partition: PartitionId) -> Members {
-    let (state, now) = (cx.partition(partition), cx.now().mono);
-    let new = state.next.iter().filter(|member| !state.owners.contains(member));
-    let mut proposers: Members =
-        state.owners.iter().chain(new).copied().filter(|owner| cx.view().is_usable(*owner)).collect();
-    if proposers.iter().any(|member| is_heard(cx, *member, partition)) {
-        proposers.retain(|member| is_heard(cx, *member, partition));
-    }
-    proposers.order_by_key(|it| {
-        (cx.transport.is_silent(*it, partition), cx.peers.is_slow(*it, now), cx.peers.is_full(*it, now))
-    });
-    proposers
-}
-
-/// What a client hears of a transaction that did nothing. `full`: the owners that have no space.
-fn refusal_of(cx: &Context, id: JournalId, stop: Stop, full: &[MemberId]) -> Refusal {
-    Refusal::of_limit(stop, cx.config().transaction_time).unwrap_or_else(|| match stop {
-        Stop::NoTime => Refusal::ClocksDisagree(cx.names_of(&cx.partition(id.partition).owners)),
-        Stop::UnknownCommand => Refusal::TryAgain(
-            "an owner of the key does not know this command; finish the upgrade of the cluster",
-        ),
-        Stop::AnswerLost => Refusal::TryAgain("the answer to this read was lost between two nodes"),
-Stop::DiskFull => cx.disk_full(full),
-        Stop::TooLargeForDisk => Refusal::Storage(alloc::format!(
-            "no space left on the disk of {} for so large a change and its answer; pop or remove less at a time, or use DEL or LTRIM",
-            cx.names_of(full)
-        )),
-        _ => Refusal::Storage("an owner cannot read the key from its disk".into()),
-    })
+/// Records the short way of a sole owner as a vote that this node has won alone.
+#[cold]
+fn trace_alone(cx: &mut Context, id: JournalId, submission: &Submission, may_write: bool) {
+    let (verb, answered) =
+        if may_write { (Verb::Write, Answered::Ack) } else { (Verb::Read, Answered::Cell) };
+    let (op, requester) = (cx.op_id(), Requester::Client(submission.caller.client));
+    cx.trace_vote(op, requester, verb, id.partition, submission.transactions[0].key());
+    cx.trace_asked(op, cx.me(), false, None);
+    cx.trace_answered(op, cx.me(), answered);
+    cx.trace_ended(op, Ended::Done, 1, 0);
 }

@@ -100,11 +100,12 @@ impl Shard {
     pub(crate) fn tap_journals(&mut self) -> Vec<(PartitionId, JournalPacket)> {
         self.cx.tap.replace(Vec::new()).unwrap_or_default()
     }
-    /// What is in flight is bounded, and the engine's invariants hold.
+    /// What is in flight is bounded, and the invariants of the journals and the engine hold.
     pub fn check(&self) -> Result<(), &'static str> {
         if self.parts.op_count().max(self.cx.store.read_count()) > IN_FLIGHT_MAX {
             return Err("what is in flight stays within its bound");
         }
+        self.parts.journals.check(&self.cx)?;
         self.cx.store.check()
     }
     /// The branches of a partition's tree in keyspace 0, or the leaves of one. `None` unless it is this shard's, and rebuilt.

@@ -216,6 +216,9 @@ impl<T: Default> ByJournal<T> {
             })
         })
     }
+    pub fn keys(&self) -> impl Iterator<Item = JournalId> {
+        self.iter().map(|(id, _)| id)
+    }
     /// The journals of which `is_wanted` holds.
     pub fn ids(&self, is_wanted: &dyn Fn(JournalId, &T) -> bool) -> Vec<JournalId> {
         self.iter().filter(|(id, it)| is_wanted(*id, it)).map(|(id, _)| id).collect()

@@ -1,0 +1,145 @@
+//! A client of this node that waits, what it has submitted, and the reply that it gets.
+
+use crate::base::{Bug, MemberId, Micros};
+use crate::data::calls::{ReplyKind, StepFacts, Transactions};
+use crate::data::client::{Client, Refusal, Reply, RequestId};
+use crate::data::context::Context;
+use crate::data::store::JournalId;
+use crate::data::timing::wait_max;
+use crate::value::{Stop, Transaction, Verdict};
+use smallvec::SmallVec;
+
+pub const WAITED_TOO_LONG: Refusal =
+    Refusal::TryAgain("the requests for its partition before it took too long");
+
+/// The results of the first transactions of a submission.
+pub type Verdicts = SmallVec<[Verdict; 1]>;
+
+/// A client that waits. Its request time counts silence, not work, so each sign of work renews its deadline.
+#[derive(Debug, Clone, Copy)]
+pub struct Caller {
+    pub client: RequestId,
+    pub reply_kind: ReplyKind,
+    pub came_at: Micros,
+    pub deadline: Micros,
+    pub request_time: Micros,
+    pub has_hung_up: bool,
+}
+
+/// One transaction of a client, or a batch of them.
+#[derive(Debug, Clone)]
+pub struct Submission {
+    pub caller: Caller,
+    /// There is at least one.
+    pub transactions: Transactions,
+}
+
+impl Submission {
+    pub fn message_bytes(&self) -> u64 {
+        self.transactions.iter().map(Transaction::message_bytes).sum()
+    }
+}
+
+impl Caller {
+    #[inline]
+    pub fn new(cx: &Context, client: Client, reply_kind: ReplyKind) -> Caller {
+        let (came_at, deadline, has_hung_up) = (cx.now().mono, client.deadline, client.since.is_some());
+        Caller {
+            client: client.id,
+            reply_kind,
+            came_at,
+            deadline,
+            request_time: deadline - came_at,
+            has_hung_up,
+        }
+    }
+
+    pub fn refuse(self, cx: &mut Context, refusal: Refusal) {
+        if self.reply_kind != ReplyKind::Nothing {
+            cx.refuse(self.client, refusal);
+        }
+    }
+
+    /// Begins its request time again at that moment.
+    pub fn renew(&mut self, cx: &Context, at: Micros) {
+        if self.deadline < at + self.request_time && !cx.has_bug(Bug::RequestTimeCountsWork) {
+            let cap = self.came_at + wait_max(cx.config().transaction_time);
+            self.deadline = self.deadline.max((at + self.request_time).min(cap));
+        }
+    }
+}
+
+/// Returns a refusal in words that fit the transactions.
+pub fn refusal_for(transactions: &[Transaction], refusal: Refusal) -> Refusal {
+    if transactions.iter().any(Transaction::may_write) { refusal } else { refusal.of_read() }
+}
+
+impl Refusal {
+    /// Rewords the refusal for a request that changes nothing, so that no outcome is in doubt.
+    pub fn of_read(self) -> Refusal {
+        match self {
+            Refusal::InDoubt { acks: answered, needed } => Refusal::NoQuorum { answered, needed },
+            Refusal::StillBusy(_) => WAITED_TOO_LONG,
+            Refusal::PartlyStored { full, .. } => Refusal::DiskFull(full),
+            refusal => refusal,
+        }
+    }
+}
+
+/// Makes the replies for one step or one read.
+pub struct Replier<'a> {
+    pub id: JournalId,
+    pub facts: StepFacts,
+    /// The owners that have no space.
+    pub full: &'a [MemberId],
+}
+
+impl Replier<'_> {
+    /// Returns the reply of a client, given the verdicts of its first transactions.
+    #[inline]
+    pub fn reply(
+        &self,
+        cx: &mut Context,
+        kind: ReplyKind,
+        transactions: &[Transaction],
+        mut verdicts: Verdicts,
+    ) -> Reply {
+        if kind != ReplyKind::Batch {
+            return self.reply_to_one(
+                cx,
+                kind,
+                verdicts.pop().expect("a client's first transaction has run"),
+            );
+        }
+        let skipped = verdicts.iter().position(|verdict| matches!(verdict, Verdict::Stopped(Stop::Skipped)));
+        verdicts.truncate(skipped.unwrap_or(usize::MAX).max(1));
+        let reply = |(transaction, verdict)| self.reply_to_one(cx, ReplyKind::of(transaction), verdict);
+        Reply::Batch(transactions.iter().zip(verdicts).map(reply).collect())
+    }
+
+    #[inline]
+    fn reply_to_one(&self, cx: &mut Context, kind: ReplyKind, verdict: Verdict) -> Reply {
+        kind.reply_to(verdict, self.facts).unwrap_or_else(|stop| {
+            cx.counters.refused += 1;
+            Reply::Refused(refusal_of(cx, self.id, stop, self.full))
+        })
+    }
+}
+
+/// Returns what a client hears of a transaction that did nothing. The owners in `full` have no space.
+fn refusal_of(cx: &Context, id: JournalId, stop: Stop, full: &[MemberId]) -> Refusal {
+    Refusal::of_limit(stop, cx.config().transaction_time).unwrap_or_else(|| match stop {
+        Stop::NoTime => Refusal::ClocksDisagree(cx.names_of(&cx.partition(id.partition).owners)),
+        Stop::UnknownCommand => Refusal::TryAgain(
+            "an owner of the key does not know this command; finish the upgrade of the cluster",
+        ),
+        Stop::AnswerLost => Refusal::TryAgain("the answer to this read was lost between two nodes"),
+        Stop::DiskFull => cx.disk_full(full),
+        Stop::TooLargeForDisk => Refusal::Storage(alloc::format!(
+            "no space left on the disk of {} for so large a change and its answer; \
+             pop or remove less at a time, or use DEL or LTRIM",
+            cx.names_of(full)
+        )),
+        _ => Refusal::Storage("an owner cannot read the key from its disk".into()),
+    })
+}

@@ -1,0 +1,59 @@
+//! Runs the transactions of one client in order, without making a step.
+
+use crate::data::context::Context;
+use crate::data::journal::caller::Verdicts;
+use crate::data::store::JournalId;
+use crate::data::timing::IN_PLACE_TIME;
+use crate::lsm::TOUCH_COUNT;
+use crate::value::{Draft, Stop, Transaction, Verdict};
+
+/// Loads the records of a batch into the processor's caches, so that their misses overlap.
+pub fn prefetch(cx: &mut Context, id: JournalId, transactions: &[Transaction]) {
+    for chunk in transactions.chunks(TOUCH_COUNT) {
+        cx.prefetch(0, chunk, |it| Some((id.keyspace, it.key(), it.may_write())));
+    }
+}
+
+/// Runs transactions in their order, until one is stopped or they have used up their room or their time.
+/// Returns at least one verdict. If the last one is a stop, the draft must not be applied.
+#[inline]
+pub fn run(transactions: &[Transaction], draft: &mut Draft<'_>) -> Verdicts {
+    match transactions {
+        [only] => [only.run(draft, None)].into(),
+        _ => run_several(transactions, draft),
+    }
+}
+
+fn run_several(transactions: &[Transaction], draft: &mut Draft<'_>) -> Verdicts {
+    let (mut verdicts, mut answer_bytes) = (Verdicts::with_capacity(transactions.len()), 0);
+    let ends_at = draft.budget.time() + IN_PLACE_TIME;
+    for transaction in transactions {
+        let time = draft.budget.time();
+        let is_full = answer_bytes >= u64::from(transaction.batch_bytes_max) || draft.ends_step;
+        if !verdicts.is_empty() && (is_full || time >= ends_at) {
+            break;
+        }
+        draft.budget.end_at(time + IN_PLACE_TIME);
+        // Limits and eviction look at the changes of the present transaction only.
+        let writes = transaction.may_write();
+        if writes {
+            draft.begin();
+        }
+        let verdict = transaction.run(draft, None);
+        if writes {
+            draft.end(true);
+        }
+        answer_bytes += verdict.message_bytes();
+        verdicts.push(verdict);
+        if stop_in(&verdicts).is_some() {
+            break;
+        }
+    }
+    verdicts
+}
+
+/// Returns why the last transaction did nothing, if it was stopped.
+#[inline]
+pub fn stop_in(verdicts: &[Verdict]) -> Option<Stop> {
+    if let Some(Verdict::Stopped(stop)) = verdicts.last() { Some(*stop) } else { None }
+}

@@ -1,0 +1,241 @@
+//! Runs transactions on the applied records of a journal. It turns requests into a step, and knows no votes.
+//!
+//! On the shard's own thread a transaction has [`IN_PLACE_TIME`]. One that takes longer is rolled back. If it
+//! was the first of its step, a `job` makes the step on another thread, with the transaction's whole budget.
+//! A later one begins the next step.
+
+mod batch;
+mod builder;
+mod job;
+mod loading;
+mod records;
+mod setting;
+
+pub use batch::{prefetch, stop_in};
+pub use builder::{Built, REMEMBERED_COUNT_MAX, RequestName, Work, step_of};
+pub use job::{Loan, job_in, journal_of, run_job};
+pub use loading::{LOAD_COUNT_MAX, Loading};
+pub use records::Disk;
+
+use super::caller::Verdicts;
+use super::paxos::purpose_of;
+use super::upkeep::{Chores, Quotas};
+use crate::data::context::Context;
+use crate::data::io::{StepJob, Tables};
+use crate::data::pending::Token;
+use crate::data::store::JournalId;
+#[cfg(doc)]
+use crate::data::timing::IN_PLACE_TIME;
+use crate::data::timing::TURN_TIME;
+use crate::message::{Ballot, OpId, StepId};
+use crate::value::{Interpreter, Meter, Stop, Totals, Transaction, Version, WriteSet};
+use builder::StepBuilder;
+use bytes::Bytes;
+use job::Jobs;
+use loading::Loader;
+use records::{Misses, Source};
+use setting::Setting;
+
+/// What the driver lends for making steps.
+pub struct Tools<'a> {
+    /// For records that are not in memory.
+    pub tables: &'a mut dyn Tables,
+    /// For scripts.
+    pub interpreter: &'a mut dyn Interpreter,
+    /// It shows zero at first. Without one, time is counted in units of work.
+    pub meter: Option<&'a mut dyn Meter>,
+}
+
+/// Whether the driver should do its other work first.
+pub fn is_turn_over(meter: &mut Option<&mut dyn Meter>) -> bool {
+    meter.as_mut().is_some_and(|meter| meter.time() >= TURN_TIME)
+}
+
+#[derive(Debug, Clone)]
+pub struct Executor {
+    quotas: Quotas,
+    misses: Misses,
+    loader: Loader,
+    jobs: Jobs,
+    /// The latest expiry of a key that a step of this shard has removed, in Unix milliseconds.
+    removed_end_ms: u64,
+}
+
+impl Executor {
+    pub fn new() -> Executor {
+        let (quotas, misses, jobs) = Default::default();
+        Executor { quotas, misses, loader: Loader::new(), jobs, removed_end_ms: 0 }
+    }
+
+    /// Has the records read that the transactions need and memory lacks. Returns how many those are. Each
+    /// then comes back through [`Executor::on_read`].
+    pub fn load(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        transactions: &[Transaction],
+        user: Loading,
+    ) -> u32 {
+        self.loader.load(cx, (&self.quotas, &mut self.misses), id, transactions, user)
+    }
+
+    /// Returns who has waited for a record, which is in a cache now.
+    pub fn on_read(&mut self, cx: &mut Context, token: Token) -> Loading {
+        self.loader.on_read(cx, token)
+    }
+
+    /// Runs reads outside a step. Without `disk` they stop at a record that is not in memory. Returns their
+    /// verdicts, and their time in Unix milliseconds.
+    pub fn read(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        transactions: &[Transaction],
+        disk: Option<&mut Disk<'_>>,
+        meter: Option<&mut (dyn Meter + '_)>,
+    ) -> (Verdicts, u64) {
+        prefetch(cx, id, transactions);
+        let setting = Setting::of(cx, &self.quotas, id);
+        let mut source = Source::new((cx, &mut self.misses), id, disk);
+        let mut draft = setting.draft(&mut source, setting.last().name, meter);
+        draft.only_reads = true;
+        let mut verdicts = batch::run(transactions, &mut draft);
+        if verdicts.len() > 1 && stop_in(&verdicts) == Some(Stop::TooLong) {
+            verdicts.pop(); // Its client asks again, and the reads before it need not wait for a job.
+        }
+        (verdicts, draft.now_ms())
+    }
+
+    /// Takes the short way of a sole owner: runs transactions whose records are in memory, and writes only
+    /// the records that they change, as the next step under `name`. `on_applied` gets those changes, and the
+    /// step before them. Returns the same as [`Executor::read`], or `None` if nothing was done.
+    #[inline]
+    pub fn run_alone(
+        &mut self,
+        cx: &mut Context,
+        (id, name, version): (JournalId, Ballot, Version),
+        transactions: &[Transaction],
+        may_write: bool,
+        on_applied: impl FnOnce(&mut Context, &WriteSet, StepId),
+    ) -> Option<(Verdicts, u64)> {
+        let setting = Setting::of(cx, &self.quotas, id);
+        let mut source = Source::new((&mut *cx, &mut self.misses), id, None);
+        let mut draft = setting.draft(&mut source, name, None);
+        draft.version = version;
+        let verdicts = batch::run(transactions, &mut draft);
+        // A watch may name the step that removes its expired key.
+        let needs_changes = may_write || draft.ends_step;
+        let (time_ms, set) = (draft.now_ms(), draft.finish());
+        if stop_in(&verdicts).is_some() {
+            return None;
+        }
+        if !(set.changes.is_empty() && set.removed.is_empty()) {
+            match cx.store.apply_alone(id, name, &set, purpose_of(set.adds, set.freed_bytes)) {
+                Ok(()) => {
+                    on_applied(cx, &set, setting.last());
+                    self.on_applied(cx, id, setting.totals(), &set.totals);
+                    self.note_expiries(cx, id, set.removed_end_ms, set.timed_end_ms);
+                }
+                Err(_) if needs_changes => return None,
+                // A read that cannot remove an expired key is answered all the same.
+                Err(_) => {}
+            }
+        }
+        Some((verdicts, time_ms))
+    }
+
+    /// Makes the next step under `name`: first the `chores`, then as many of the requests as it has room and
+    /// time for. With `is_followed` the change feed is wanted. Returns `None` if the first transaction needs
+    /// a job.
+    pub fn build<'r>(
+        &mut self,
+        cx: &mut Context,
+        (id, name, is_followed): (JournalId, Ballot, bool),
+        requests: impl ExactSizeIterator<Item = Work<'r>>,
+        chores: &mut Chores,
+        tools: &mut Tools<'_>,
+    ) -> Option<Built> {
+        let (mut builder, is_empty) = (self.builder(cx, id, name, is_followed, false), requests.len() == 0);
+        let mut sweep = chores.begin_step(cx, id, tools.tables);
+        let mut disk = Disk::new(tools.tables);
+        let mut source = Source::new((&mut *cx, &mut self.misses), id, Some(&mut disk));
+        let mut draft = builder.draft(&mut source, tools.meter.as_deref_mut());
+        chores.run(&mut draft, sweep.as_mut());
+        let taken = requests.take_while(|work| builder.take(*work, &mut draft, tools.interpreter)).count();
+        chores.keep_hand(&draft);
+        let built =
+            (taken > 0 || sweep.is_some() || is_empty).then(|| builder.finish(draft, sweep.is_some()));
+        if let Some(sweep) = sweep {
+            sweep.finish(cx, id);
+        }
+        built
+    }
+
+    fn builder(
+        &self,
+        cx: &mut Context,
+        id: JournalId,
+        name: Ballot,
+        is_followed: bool,
+        is_job: bool,
+    ) -> StepBuilder {
+        let setting = Setting::of(cx, &self.quotas, id);
+        StepBuilder::new(cx, id, setting, name, is_followed, is_job)
+    }
+
+    /// Asks the driver for a job that makes the next step of one request. Returns the job's name.
+    pub fn begin_job(&mut self, cx: &mut Context, id: JournalId, name: Ballot, request: RequestName) -> OpId {
+        self.jobs.begin(cx, id, name, request)
+    }
+
+    /// Returns the request of a journal's last job.
+    pub fn job_request(&self, id: JournalId) -> Option<RequestName> {
+        self.jobs.request(id)
+    }
+
+    /// Whether the records are still those on which a job runs.
+    pub fn is_job_current(&self, cx: &Context, job: StepJob) -> bool {
+        self.jobs.is_current(cx, job)
+    }
+
+    /// Takes the step that a job has made.
+    pub fn take_built(&mut self, job: StepJob) -> Option<Built> {
+        self.jobs.take_built(job)
+    }
+
+    /// Notes what a step of this node does about expiry: see [`WriteSet::removed_end_ms`] and
+    /// [`WriteSet::timed_end_ms`].
+    #[inline]
+    pub fn note_expiries(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        removed_end_ms: u64,
+        timed_end_ms: Option<u64>,
+    ) {
+        self.removed_end_ms = self.removed_end_ms.max(removed_end_ms);
+        cx.store.expect_timed(id, timed_end_ms);
+    }
+
+    pub fn removed_end_ms(&self) -> u64 {
+        self.removed_end_ms
+    }
+
+    /// A step has changed the totals of a journal.
+    #[inline]
+    pub fn on_applied(&mut self, cx: &mut Context, id: JournalId, before: &Totals, after: &Totals) {
+        cx.counters.expirations += after.expired.saturating_sub(before.expired);
+        cx.counters.evictions += after.evicted.saturating_sub(before.evicted);
+        self.quotas.on_applied(id, before, after);
+    }
+
+    /// Lends the sizes of the caches, to have them measured again.
+    pub fn quotas_mut(&mut self) -> &mut Quotas {
+        &mut self.quotas
+    }
+
+    /// Takes a key whose tree a transaction has found incomplete.
+    pub fn take_unindexed(&mut self) -> Option<(JournalId, Bytes)> {
+        self.misses.take_unindexed()
+    }
+}

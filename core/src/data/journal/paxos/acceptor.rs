@@ -1,0 +1,187 @@
+//! The acceptor: it promises ballots and accepts steps.
+//!
+//! Its state is in the store, and survives a crash:
+//!
+//! - `promised` is the greatest ballot that it has promised or accepted. `Store::promise` only ever raises
+//!   it.
+//! - `accepted` has a step and its ballot for each index above the last applied step. `Store::accept` raises
+//!   `promised` too, and replaces a step only by one under a greater ballot. Applying an index removes it.
+//!
+//! One promise covers all indexes. A promise leaves only after a sync. A vote for a step leaves once it is as
+//! durable as the keyspace asks, which by default is after a sync too.
+//!
+//! The caller has checked that both nodes know the same owners (`owners::check_epoch`).
+
+use super::owners::has_void_data;
+use super::reply_to::{ReplyTo, Unsynced};
+use super::space::purpose_of_vote;
+use crate::base::{Bug, Epoch, Micros};
+use crate::data::context::{Context, refusal_of};
+use crate::data::pending::{PartId, Token};
+use crate::data::store::{ByJournal, JournalId, Until, is_sliced};
+use crate::data::timing::VOTE_WITHHELD_FOR;
+use crate::lsm::Purpose;
+use crate::message::{Ballot, JournalMessage as Message, RefusedWhy, Step, StepId, Votes};
+use alloc::boxed::Box;
+
+/// A step of up to this size may use the whole reserve of a low disk, for it may delete much.
+const SHORT_STEP_BYTES: usize = 1 << 10;
+
+#[derive(Debug, Clone)]
+pub struct Acceptor {
+    /// Votes that wait for the disk.
+    unsynced: Unsynced,
+    /// The last step of each journal that got no vote because the disk is low, and when it first came.
+    withheld: ByJournal<(StepId, Micros)>,
+}
+
+/// Whether the acceptor may vote under a ballot without breaking its promise.
+pub fn admits(cx: &Context, id: JournalId, ballot: Ballot) -> bool {
+    ballot >= promised(cx, id)
+}
+
+fn promised(cx: &Context, id: JournalId) -> Ballot {
+    cx.store.journal(id).state.promised
+}
+
+/// Returns the promise, the last applied step, and the first accepted step above the index `after`.
+fn votes(cx: &mut Context, id: JournalId, after: u64) -> Box<Votes> {
+    let head = cx.store.head(id);
+    let accepted = &cx.store.journal(id).accepted;
+    let next = accepted.range(after.saturating_add(1)..).next().map(|(_, held)| held.clone());
+    Box::new(Votes { promised: promised(cx, id), head, after, next })
+}
+
+impl Acceptor {
+    pub fn new() -> Acceptor {
+        Acceptor { unsynced: Unsynced::new(PartId::Acceptor), withheld: ByJournal::default() }
+    }
+
+    /// Phase 1b: promises to accept no smaller ballot, and reports what it has accepted.
+    pub fn on_prepare(&mut self, cx: &mut Context, leader: ReplyTo, ballot: Ballot, after: u64) {
+        let id = leader.id;
+        if !admits(cx, id, ballot) {
+            return leader.send(cx, Message::Rejected { ballot, promised: promised(cx, id) });
+        }
+        if let Err(error) = cx.store.promise(id, ballot) {
+            return leader.refuse(cx, refusal_of(&error));
+        }
+        let votes = votes(cx, id, after);
+        assert!(votes.promised == ballot, "a promise is stored before it is given");
+        self.send_when_durable(cx, leader, Until::Synced, Message::Promise(votes));
+    }
+
+    /// Phase 2b: stores a step and votes for it. The step's predecessor need not be here. Returns whether it
+    /// has voted.
+    pub fn on_accept(
+        &mut self,
+        cx: &mut Context,
+        leader: ReplyTo,
+        ballot: Ballot,
+        step: &Step,
+        is_recovered: bool,
+    ) -> bool {
+        let (id, index) = (leader.id, step.id.index);
+        if !admits(cx, id, ballot) && !cx.has_bug(Bug::PromiseBroken) {
+            leader.send(cx, Message::Rejected { ballot, promised: promised(cx, id) });
+            return false;
+        }
+        let applied = cx.store.head(id).applied;
+        if index <= applied.index {
+            // This is no vote. It tells the leader that the index is committed already, maybe with another
+            // step.
+            leader.send(cx, Message::Accepted { ballot, index, is_stored: false, applied });
+            return false;
+        }
+        let Some(purpose) = self.find_space(cx, leader, step, is_recovered) else { return false };
+        let held_count = cx.store.journal(id).accepted.len();
+        if let Err(error) = cx.store.accept(id, ballot, step, purpose) {
+            leader.refuse(cx, refusal_of(&error));
+            return false;
+        }
+        let accepted = &cx.store.journal(id).accepted;
+        assert!(admits(cx, id, ballot) || cx.has_bug(Bug::PromiseBroken), "no vote is below the promise");
+        assert!(accepted.contains_key(&index), "a step is stored before it gets a vote");
+        assert!(accepted.len() >= held_count || cx.has_bug(Bug::OnlyLastStepKept), "other steps are kept");
+        let vote = Message::Accepted { ballot, index, is_stored: true, applied };
+        self.send_when_durable(cx, leader, cx.until(id.keyspace), vote);
+        true
+    }
+
+    /// Reports its promise and its steps to an owner that takes them over (`vote_transfer.rs`). It must first
+    /// know the epoch `since` of that change, for until then it may accept steps that the other would miss.
+    pub fn on_inherit(&mut self, cx: &mut Context, heir: ReplyTo, since: Epoch, after: u64) {
+        let (id, state) = (heir.id, cx.partition(heir.id.partition));
+        let is_complete = state.owners.contains(&cx.me()) && !cx.is_refilling();
+        let is_source = is_complete || cx.view().extension.is_merging(id.partition);
+        if state.since < since || !is_source || has_void_data(cx) {
+            return heir.refuse(cx, RefusedWhy::NotOwner);
+        }
+        let message = Message::Inheritance(votes(cx, id, after), cx.store.journal(id).history());
+        self.send_when_durable(cx, heir, Until::Synced, message);
+    }
+
+    fn send_when_durable(&mut self, cx: &mut Context, to: ReplyTo, until: Until, vote: Message) {
+        if cx.store.is_journal_durable(to.id, until) || cx.has_bug(Bug::VoteBeforeSync) {
+            to.send(cx, vote);
+        } else {
+            self.unsynced.hold(cx, until, to, vote);
+        }
+    }
+
+    pub fn on_sync(&mut self, cx: &mut Context, token: Token, is_durable: bool) {
+        self.unsynced.on_sync(cx, token, is_durable);
+    }
+
+    /// Returns the peers whose answers wait for the disk.
+    pub fn held(&self) -> impl Iterator<Item = ReplyTo> {
+        self.unsynced.receivers()
+    }
+
+    /// Forgets what it keeps of a journal in memory. Its promise and its steps stay.
+    pub fn reset(&mut self, id: JournalId) {
+        self.withheld.remove(id);
+    }
+
+    /// Returns how much of the disk's reserve a step may use, or `None` if it gets no vote now.
+    fn find_space(
+        &mut self,
+        cx: &mut Context,
+        leader: ReplyTo,
+        step: &Step,
+        is_recovered: bool,
+    ) -> Option<Purpose> {
+        let (id, mut purpose) = (leader.id, purpose_of_vote(step, is_recovered));
+        let is_behind_gap = step.id.index > cx.store.journal(id).applied().index + 1;
+        if is_behind_gap && cx.store.is_backlog_full(step) {
+            if !self.is_vote_needed(id, step.id, cx.now().mono) {
+                return None;
+            }
+            // The step frees nothing before it is applied, and the snapshot that closes the gap needs room.
+            if step.bytes().len() > SHORT_STEP_BYTES {
+                purpose = purpose.min(Purpose::WriteBack);
+            }
+        }
+        // Once its first slice is applied, no read of the journal is answered before its last.
+        let is_new = cx.store.journal(id).accepted.get(&step.id.index).is_none_or(|it| it.1.id != step.id);
+        if is_new
+            && is_sliced(step, cx.config().slice_changes)
+            && cx.store.lacks_space_to_slice(step, purpose)
+        {
+            leader.refuse(cx, RefusedWhy::DiskFull);
+            return None;
+        }
+        Some(purpose)
+    }
+
+    /// Whether the leader has proposed a step for so long that it can have no majority without this vote. If
+    /// a low disk voted at once, the leader would outrun the owners that can apply. They would drop the steps
+    /// that this one lacks, and it has no room for a snapshot.
+    fn is_vote_needed(&mut self, id: JournalId, step: StepId, now: Micros) -> bool {
+        let (withheld, since) = self.withheld.get_mut(id);
+        if *withheld != step {
+            (*withheld, *since) = (step, now);
+        }
+        *since + VOTE_WITHHELD_FOR <= now
+    }
+}

@@ -1,0 +1,82 @@
+//! Answers the fetch of a follower that is behind, with applied steps or with a page of a snapshot.
+
+use super::owners::has_void_data;
+use super::reply_to::ReplyTo;
+use crate::data::context::Context;
+use crate::data::pending::{Continuations, PartId, Token};
+use crate::data::store::{PageRead, PageResult, Paging};
+use crate::data::transport::DiskWait;
+use crate::message::{JournalHistory as History, JournalMessage as Message, JournalPage as Page};
+use crate::message::{RefusedWhy, StepId};
+use alloc::boxed::Box;
+use bytes::Bytes;
+
+/// The pages that are being read.
+#[derive(Debug, Clone)]
+pub struct FetchSource {
+    /// Steps are read in the foreground, because a client may wait for them.
+    steps: Continuations<(ReplyTo, PageRead)>,
+    snapshots: Continuations<(ReplyTo, PageRead)>,
+}
+
+impl FetchSource {
+    pub fn new() -> FetchSource {
+        FetchSource {
+            steps: Continuations::new(PartId::Steps),
+            snapshots: Continuations::new(PartId::Snapshot),
+        }
+    }
+
+    /// See [`Message::Fetch`].
+    pub fn on_fetch(
+        &mut self,
+        cx: &mut Context,
+        to: ReplyTo,
+        from: StepId,
+        cursor: Option<Bytes>,
+        bytes_max: u64,
+    ) {
+        if has_void_data(cx) {
+            return to.refuse(cx, RefusedWhy::Refilling);
+        }
+        if cx.store.journal(to.id).state.summary.totals.bytes > bytes_max {
+            return to.refuse(cx, RefusedWhy::DiskFull);
+        }
+        match cx.store.begin_page(to.id, from, cursor.as_deref(), cx.page_limit()) {
+            Ok((read, range)) if cursor.is_some() => {
+                cx.read_page(range, Paging::Uncached, self.snapshots.add((to, read)));
+            }
+            Ok((read, range)) => {
+                cx.transport.begin_waits(DiskWait::Read, 1);
+                cx.read_page(range, Paging::Plain, self.steps.add((to, read)));
+            }
+            Err(Some(page)) => send_page(cx, to, page),
+            Err(None) => to.refuse(cx, RefusedWhy::NotOwner),
+        }
+    }
+
+    pub fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
+        let (to, read) = if token.part == PartId::Steps {
+            cx.transport.end_wait(DiskWait::Read, true);
+            self.steps.take(token)
+        } else {
+            self.snapshots.take(token)
+        };
+        match page.ok().and_then(|page| cx.store.end_page(read, page)) {
+            Some(page) => send_page(cx, to, Box::new(page)),
+            None => to.refuse(cx, RefusedWhy::Storage),
+        }
+    }
+
+    /// Returns the peers whose answers wait for the disk.
+    pub fn held(&self) -> impl Iterator<Item = ReplyTo> {
+        self.steps.iter().chain(self.snapshots.iter()).map(|(to, _)| *to)
+    }
+}
+
+/// Steps name their predecessors. With any other page the follower needs the history, to see a fork.
+fn send_page(cx: &mut Context, to: ReplyTo, page: Box<Page>) {
+    let is_steps = matches!(*page, Page::Steps(_));
+    let history = if is_steps { History::default() } else { cx.store.journal(to.id).history() };
+    to.send(cx, Message::Page(page, history));
+}

@@ -1,0 +1,79 @@
+//! Who leads each journal, as far as this node has seen, and when a leader hands its journal back.
+//!
+//! This is a hint that keeps leaders from competing. Safety does not rest on it.
+
+use super::owners::candidates;
+use crate::base::{Bug, MemberId, Micros};
+use crate::data::context::Context;
+use crate::data::store::{ByJournal, JournalId};
+use crate::data::timers::transfer_time;
+use crate::data::timing::HAND_BACK_AFTER;
+use crate::message::JournalMessage as Message;
+
+#[derive(Debug, Clone, Default)]
+pub struct Leadership(ByJournal<Hint>);
+
+#[derive(Debug, Clone, Default)]
+struct Hint {
+    /// The leader whose ballot was last heard, and when.
+    leader: Option<(MemberId, Micros)>,
+    /// When this node began to lead, or was last needed in place of another owner.
+    needed_at: Micros,
+}
+
+impl Leadership {
+    /// Notes that a leader is at work at that time.
+    pub fn note_leader(&mut self, id: JournalId, leader: MemberId, at: Micros) {
+        self.0.get_mut(id).leader = Some((leader, at));
+    }
+
+    /// Notes that this node is needed as the leader.
+    pub fn note_needed(&mut self, id: JournalId, now: Micros) {
+        self.0.get_mut(id).needed_at = now;
+    }
+
+    /// Forgets the leader of a journal, unless it `is_kept`.
+    pub fn retain(&mut self, id: JournalId, is_kept: impl Fn(MemberId) -> bool) {
+        self.0.get_mut(id).leader.take_if(|(leader, _)| !is_kept(*leader));
+    }
+
+    /// Returns the leader that has just been at work. It has longer while a large step is open, because a
+    /// successor would have to store that step too, and be displaced during the same pause.
+    pub fn working_leader(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
+        let (leader, at) = self.0.get(id)?.leader?;
+        let may_be_storing = || {
+            let open = cx.store.journal(id).accepted.values().next_back().map(|(_, step)| step.bytes());
+            cx.now().mono.since(at) < transfer_time(open) && !cx.view().unreachable.contains(&leader)
+        };
+        let is_heard = cx.transport.is_recent(leader, id.partition, at) && cx.view().is_usable(leader);
+        ((is_heard || may_be_storing()) && !cx.has_bug(Bug::WorkingProposerDisplaced)).then_some(leader)
+    }
+
+    /// Returns the leader that is at work, or else the owner that would be asked first.
+    pub fn expected_leader(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
+        self.working_leader(cx, id).or_else(|| candidates(cx, id.partition).first().copied())
+    }
+
+    /// Asks that leader to commit steps up to an index, empty ones if need be.
+    pub fn nudge(&self, cx: &mut Context, id: JournalId, through: u64) {
+        if let Some(leader) = self.expected_leader(cx, id) {
+            cx.send_journal(id, leader, 0, Message::Nudge { through });
+        }
+    }
+
+    /// Returns the preferred owner if this node, between two steps, should hand the journal back to it.
+    /// Otherwise a busy journal would stay for ever where a failure has put it.
+    pub fn hand_back(&mut self, cx: &Context, id: JournalId) -> Option<MemberId> {
+        let (now, is_leading) = (cx.now().mono, self.working_leader(cx, id) == Some(cx.me()));
+        let hint = self.0.get_mut(id);
+        if is_leading && now < hint.needed_at + HAND_BACK_AFTER {
+            return None;
+        }
+        hint.needed_at = now;
+        is_leading.then(|| candidates(cx, id.partition).first().copied().filter(|first| *first != cx.me()))?
+    }
+
+    pub fn journals(&self) -> impl Iterator<Item = JournalId> {
+        self.0.keys()
+    }
+}

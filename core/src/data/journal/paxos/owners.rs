@@ -1,0 +1,140 @@
+//! Who takes part in a journal, by the latest view of the cluster: who votes, who may lead, and who answers.
+//!
+//! Owners change in three epochs of the topology. First the old owners vote alone. While the partition moves,
+//! a step needs a majority of the old owners and one of the `next` owners. Then the new owners vote alone.
+//! Each change gives the partition a new `since`, and votes under different values of it are never added up.
+
+use crate::base::{Bug, Epoch, MemberId, Members, Order, PartitionId};
+use crate::data::client::Refusal;
+use crate::data::context::Context;
+use crate::data::store::JournalId;
+use crate::message::RefusedWhy;
+use crate::quorum::Electorate;
+use crate::ring::Liveness;
+
+/// Returns the acceptors of a partition. An owner that is refilling a lost store is asked, and does not
+/// count.
+pub fn electorate(cx: &Context, partition: PartitionId) -> Electorate {
+    let state = cx.partition(partition);
+    if (cx.has_bug(Bug::MoveDecidedByOldOwners) && !cx.is_refilling())
+        || (cx.has_bug(Bug::LostStoreVotes) && state.next.is_empty())
+    {
+        return Electorate::new(state.owners.iter().copied());
+    }
+    Electorate::of_partition(cx.view(), partition).expect("the shard admits only partitions that exist")
+}
+
+/// Checks that this node may vote in a journal for a peer that has known the owners `since` that epoch.
+pub fn check_epoch(cx: &Context, id: JournalId, since: Epoch) -> Result<(), RefusedWhy> {
+    let known = cx.partition(id.partition).since;
+    if since < known {
+        return Err(RefusedWhy::StaleEpoch(cx.epoch()));
+    }
+    if since > known {
+        // Its vote would count among owners that it does not know yet. The peer asks again.
+        return Err(RefusedWhy::Overloaded);
+    }
+    if !cx.owns(id.partition) {
+        return Err(RefusedWhy::NotOwner);
+    }
+    if has_unreported_fork(cx, id.partition) || has_void_data(cx) {
+        Err(RefusedWhy::Refilling)
+    } else {
+        Ok(())
+    }
+}
+
+/// Checks that this node may vote in a journal among the owners that it knows.
+pub fn check_own_epoch(cx: &Context, id: JournalId) -> Result<(), RefusedWhy> {
+    check_epoch(cx, id, cx.partition(id.partition).since)
+}
+
+/// Checks that this node may make steps. With a wrong clock it would expire values at the wrong time. The
+/// owners of a partition that is being merged, or is at risk, may lack its newest steps.
+#[inline]
+pub fn may_lead(cx: &Context, id: JournalId) -> Result<(), RefusedWhy> {
+    let extension = &cx.view().extension;
+    let is_clock_wrong = cx.wall_clock().error_ms().is_some() && !cx.has_bug(Bug::StepTrustsOneClock);
+    let is_refilling = cx.is_refilling() && !cx.has_bug(Bug::LostStoreVotes);
+    let is_restricted = extension.is_merging(id.partition) || extension.is_at_risk(id.partition);
+    if is_clock_wrong || is_refilling || is_restricted || has_void_data(cx) {
+        Err(RefusedWhy::NotOwner)
+    } else {
+        Ok(())
+    }
+}
+
+/// Checks that a majority of a partition's owners is within reach, so that a client need not wait in vain.
+pub fn check_majority(cx: &Context, partition: PartitionId) -> Result<(), Refusal> {
+    if has_unreported_fork(cx, partition) {
+        return Err(Refusal::LossNotAccepted);
+    }
+    let (reachable, needed) = electorate(cx, partition).within_reach(|member| cx.view().is_usable(member));
+    if reachable < needed { Err(Refusal::ClusterDown { reachable, needed }) } else { Ok(()) }
+}
+
+/// Whether the cluster has given this node up, so that its data is about to be deleted.
+#[inline]
+pub fn has_void_data(cx: &Context) -> bool {
+    cx.status.is_void || cx.view().topology.is_away(cx.me())
+}
+
+/// Whether this node knows of a fork (`forks.rs`) that the topology does not show yet. Once the topology
+/// does, no step is proposed, and keys can be listed.
+#[inline]
+fn has_unreported_fork(cx: &Context, partition: PartitionId) -> bool {
+    cx.status.is_forked(partition) && !cx.view().extension.is_at_risk(partition)
+}
+
+/// Whether this node is the only owner of a partition, and no other is about to become one.
+#[inline]
+pub fn is_sole_owner(cx: &Context, partition: PartitionId) -> bool {
+    let state = cx.partition(partition);
+    state.owners[..] == [cx.me()] && state.next.is_empty()
+}
+
+/// Whether a journal never has keys, because its keyspace is single and lies in another partition.
+pub fn is_unused(cx: &Context, id: JournalId) -> bool {
+    cx.view().extension.is_single(id.keyspace) && cx.view().partition_of(id.keyspace, b"") != id.partition
+}
+
+/// Whether gossip or a recent message says that a member is up. Gossip alone may suspect a member whose
+/// probes wait in a long queue.
+pub fn is_heard(cx: &Context, member: MemberId, partition: PartitionId) -> bool {
+    match cx.view().liveness_of(member) {
+        _ if member == cx.me() => true,
+        Liveness::Up => true,
+        Liveness::Down => false,
+        _ => cx.transport.is_recent(member, partition, cx.transport.heard_at(member, partition)),
+    }
+}
+
+/// Whether a leader can expect an answer from an acceptor. This node's own disk is judged elsewhere.
+pub fn is_answering(cx: &Context, id: JournalId, acceptor: MemberId) -> bool {
+    acceptor == cx.me()
+        || !cx.transport.is_silent(acceptor, id.partition)
+        || cx.has_bug(Bug::ProposesWithoutMajority)
+}
+
+/// Returns the owners that may lead, the preferred one first. All nodes ask the same one, so leaders rarely
+/// compete. A suspected owner is left out while another answers, for it may run a request and never say so.
+pub fn candidates(cx: &Context, partition: PartitionId) -> Members {
+    let (state, now) = (cx.partition(partition), cx.now().mono);
+    let new = state.next.iter().filter(|member| !state.owners.contains(member));
+    let mut candidates: Members =
+        state.owners.iter().chain(new).copied().filter(|owner| cx.view().is_usable(*owner)).collect();
+    if candidates.iter().any(|member| is_heard(cx, *member, partition)) {
+        candidates.retain(|member| is_heard(cx, *member, partition));
+    }
+    candidates.order_by_key(|it| {
+        (cx.transport.is_silent(*it, partition), cx.peers.is_slow(*it, now), cx.peers.is_full(*it, now))
+    });
+    candidates
+}
+
+/// Returns those of the members that are usable: this node first, and then the nearest.
+pub fn nearest(cx: &Context, members: impl Iterator<Item = MemberId>) -> Members {
+    let mut usable: Members = members.filter(|member| cx.view().is_usable(*member)).collect();
+    usable.order_by_key(|member| (*member != cx.me(), cx.distance(*member)));
+    usable
+}

@@ -1,0 +1,303 @@
+//! Runs reads and lists keys without a step, at any owner, once their read index is applied.
+//!
+//! A batch is one reader: its keys are loaded together, and then it runs in order. A reader that meets an
+//! expired key, or whose first transaction is long, goes into a step.
+
+use super::caller::Submission;
+use super::execute::{Disk, Executor, LOAD_COUNT_MAX, Loading, stop_in};
+use super::paxos::{self, ReplyTo};
+use super::responder::Responder;
+use crate::base::Micros;
+use crate::data::calls::StepFacts;
+use crate::data::client::{Refusal, Requester};
+use crate::data::context::Context;
+use crate::data::pending::{Continuations, Ops, PartId, Token};
+use crate::data::store::key::RECORD_PREFIX_BYTES;
+use crate::data::store::{ByJournal, HashPage, JournalId, PageRange, PageResult, Paging};
+use crate::data::transport::DiskWait;
+use crate::message::{Decline, JournalMessage as Message, KeyRange, OpId, RefusedWhy};
+use crate::value::{Answers, BEHIND_KEYS, Held, Meter, Stop, Transaction, key_in, key_record};
+use alloc::{collections::VecDeque, vec::Vec};
+use bytes::Bytes;
+
+/// A read at the owner that runs it.
+#[derive(Debug, Clone)]
+pub enum Reader {
+    Client(Submission),
+    Peer(ReplyTo, Vec<Transaction>),
+    List(ReplyTo, KeyRange),
+}
+
+/// What is left to do for a reader.
+#[must_use]
+pub enum ReadOutcome {
+    /// It is answered, or waits for the disk.
+    Nothing,
+    /// Its records are loaded, so [`Reads::take_loaded`] has it for that journal.
+    Loaded(JournalId),
+    /// It has to go into a step of that journal.
+    NeedsStep(JournalId, Submission),
+}
+
+#[derive(Debug, Clone)]
+pub struct Reads {
+    loads: Ops<Load>,
+    /// Readers whose records have been read. They run when the driver lends its tables.
+    loaded: ByJournal<VecDeque<Reader>>,
+    /// Listings that are being read, with the generation of their journal's records.
+    listings: Continuations<(ReplyTo, KeyRange, u64)>,
+}
+
+/// A reader that waits for the disk.
+#[derive(Debug, Clone)]
+struct Load {
+    id: JournalId,
+    reader: Reader,
+    missing_count: u32,
+    /// How often further records may be read after these.
+    loads_left: u8,
+}
+
+fn decline(cx: &mut Context, to: ReplyTo, why: RefusedWhy) {
+    to.send(cx, Message::Declined { attempt: 0, why: Decline::Refused(why), may_be_done: false });
+}
+
+/// Whether this node can run the reads of its own clients. One that is being filled would only make them
+/// wait.
+pub fn can_read(cx: &Context, id: JournalId) -> bool {
+    let is_filling = cx.status.is_filling(id.partition) || cx.store.journal(id).state.side.is_some();
+    paxos::check_own_epoch(cx, id).is_ok() && !cx.is_refilling() && !is_filling
+}
+
+impl Reader {
+    /// Makes a reader of a peer's `Read` or `List`, or declines that. `checked` says whether this node is an
+    /// owner.
+    pub fn of_peer(
+        cx: &mut Context,
+        from: ReplyTo,
+        query: Message,
+        checked: Result<(), RefusedWhy>,
+    ) -> Option<Reader> {
+        let reader = checked.and_then(|()| match query {
+            Message::List(range) => Ok(Reader::List(from, range)),
+            Message::Read(all) if !all.is_empty() && !all.iter().any(Transaction::may_write) => {
+                Ok(Reader::Peer(from, all))
+            }
+            // A command of a later version counts as a write. A step refuses it.
+            _ => Err(RefusedWhy::Overloaded),
+        });
+        reader.map_err(|why| decline(cx, from, why)).ok()
+    }
+
+    /// Gives up on running it here. A peer has it run in a step, as this node does for its own clients.
+    pub fn give_up(self, cx: &mut Context, id: JournalId) -> ReadOutcome {
+        match self {
+            Reader::Client(submission) => return ReadOutcome::NeedsStep(id, submission),
+            Reader::Peer(to, _) | Reader::List(to, _) => decline(cx, to, RefusedWhy::Overloaded),
+        }
+        ReadOutcome::Nothing
+    }
+
+    /// Returns its transactions. A listing has none.
+    fn transactions(&self) -> &[Transaction] {
+        match self {
+            Reader::Client(submission) => &submission.transactions,
+            Reader::Peer(_, transactions) => transactions,
+            Reader::List(..) => &[],
+        }
+    }
+
+    fn peer(&self) -> Option<ReplyTo> {
+        if let Reader::Peer(to, _) | Reader::List(to, _) = self { Some(*to) } else { None }
+    }
+}
+
+impl paxos::Reader for Reader {
+    fn deadline(&self) -> Option<Micros> {
+        if let Reader::Client(submission) = self { Some(submission.caller.deadline) } else { None }
+    }
+
+    fn key(&self) -> Option<&Bytes> {
+        self.transactions().first().map(Transaction::key)
+    }
+
+    fn requester(&self) -> Requester {
+        match self {
+            Reader::Client(submission) => Requester::Client(submission.caller.client),
+            Reader::Peer(to, _) | Reader::List(to, _) => Requester::Peer(to.member, to.op),
+        }
+    }
+}
+
+impl Reads {
+    pub fn new() -> Reads {
+        Reads {
+            loads: Ops::default(),
+            loaded: ByJournal::default(),
+            listings: Continuations::new(PartId::Listing),
+        }
+    }
+
+    /// Runs a reader on the applied records. Without `disk` it first has those read that are not in memory.
+    pub fn run(
+        &mut self,
+        cx: &mut Context,
+        (executor, responder): (&mut Executor, &mut Responder),
+        (id, mut reader): (JournalId, Reader),
+        disk: Option<&mut Disk<'_>>,
+        meter: Option<&mut (dyn Meter + '_)>,
+    ) -> ReadOutcome {
+        if let Reader::Client(submission) = &mut reader {
+            // It has waited for this node's work, which is no silence.
+            submission.caller.renew(cx, cx.now().mono);
+        }
+        // The records may have been dropped, or show only a part of a step.
+        if !cx.owns(id.partition) || cx.is_refilling() || cx.store.journal(id).applying.is_some() {
+            return reader.give_up(cx, id);
+        }
+        if let Reader::List(to, range) = reader {
+            self.begin_listing(cx, to, range);
+            return ReadOutcome::Nothing;
+        }
+        let has_disk = disk.is_some();
+        let (verdicts, time_ms) = executor.read(cx, id, reader.transactions(), disk, meter);
+        match (stop_in(&verdicts), reader) {
+            (Some(Stop::NotInMemory), reader) if !has_disk => {
+                return self.load(cx, executor, id, reader, LOAD_COUNT_MAX);
+            }
+            (Some(Stop::NotInMemory | Stop::NeedsStep | Stop::Unreadable | Stop::TooLong), reader) => {
+                return reader.give_up(cx, id);
+            }
+            (_, Reader::Client(submission)) => {
+                responder.reply(cx, id, submission, verdicts, StepFacts::of_read(time_ms))
+            }
+            (_, Reader::Peer(to, _) | Reader::List(to, _)) => {
+                let bytes = Answers { time_ms, verdicts: verdicts.into_vec(), full: Vec::new() }.to_bytes();
+                responder.send(cx, to, Message::Answer { attempt: 0, bytes });
+            }
+        }
+        ReadOutcome::Nothing
+    }
+
+    // --- waiting for the disk ---
+
+    fn load(
+        &mut self,
+        cx: &mut Context,
+        executor: &mut Executor,
+        id: JournalId,
+        reader: Reader,
+        loads_left: u8,
+    ) -> ReadOutcome {
+        let (op, transactions) = (cx.op_id(), reader.transactions());
+        if let Some(deadline) = paxos::Reader::deadline(&reader) {
+            cx.arm_deadline(PartId::Journal, op, deadline);
+        }
+        let missing_count = executor.load(cx, id, transactions, Loading::Read(op));
+        if missing_count == 0 {
+            self.loaded.get_mut(id).push_back(reader);
+            return ReadOutcome::Loaded(id);
+        }
+        let loads_left =
+            if transactions.iter().any(Transaction::wants_elements) { loads_left - 1 } else { 0 };
+        self.loads.insert(op, Load { id, reader, missing_count, loads_left });
+        ReadOutcome::Nothing
+    }
+
+    /// A record for a reader has been read. The last one may show which elements are needed next.
+    pub fn on_loaded(&mut self, cx: &mut Context, executor: &mut Executor, op: OpId) -> ReadOutcome {
+        let Some(load) = self.loads.get_mut(op) else { return ReadOutcome::Nothing };
+        load.missing_count -= 1;
+        if load.missing_count > 0 {
+            return ReadOutcome::Nothing;
+        }
+        let Load { id, reader, loads_left, .. } = *self.loads.remove(op).expect("the load was just there");
+        if loads_left > 0 {
+            return self.load(cx, executor, id, reader, loads_left);
+        }
+        self.loaded.get_mut(id).push_back(reader);
+        ReadOutcome::Loaded(id)
+    }
+
+    pub fn has_loaded(&self, id: JournalId) -> bool {
+        self.loaded.get(id).is_some_and(|readers| !readers.is_empty())
+    }
+
+    pub fn take_loaded(&mut self, id: JournalId) -> Option<Reader> {
+        self.loaded.get_mut(id).pop_front()
+    }
+
+    /// The time of a client whose read waits for the disk is over, unless the disk makes progress.
+    pub fn on_deadline(&mut self, cx: &mut Context, op: OpId) {
+        let Some(Load { id, reader: Reader::Client(Submission { caller, .. }), .. }) = self.loads.get_mut(op)
+        else {
+            return;
+        };
+        caller.renew(cx, cx.transport.heard_at(cx.me(), id.partition));
+        if cx.now().mono < caller.deadline {
+            return cx.arm_deadline(PartId::Journal, op, caller.deadline);
+        }
+        cx.refuse(caller.client, Refusal::NoQuorum { answered: 0, needed: cx.votes_needed(id.partition) });
+        self.loads.remove(op);
+    }
+
+    // --- listing keys ---
+
+    fn begin_listing(&mut self, cx: &mut Context, to: ReplyTo, keys: KeyRange) {
+        let range = PageRange {
+            from: cx.store.record_key(to.id, &key_record(keys.from, b"")),
+            to: cx.store.record_key(to.id, BEHIND_KEYS),
+            limit: keys.limit.clamp(1, cx.page_limit()),
+            bytes_max: 1 << 20,
+        };
+        cx.transport.begin_waits(DiskWait::Read, 1);
+        cx.read_page(range, Paging::ByHash, self.listings.add((to, keys, cx.store.generation_of(to.id))));
+    }
+
+    /// Answers a listing with its page, unless the records were replaced meanwhile.
+    pub fn on_page(&mut self, cx: &mut Context, responder: &mut Responder, token: Token, page: PageResult) {
+        cx.transport.end_wait(DiskWait::Read, true);
+        let (to, KeyRange { from, with_expired, .. }, generation) = self.listings.take(token);
+        let Some(page) =
+            page.ok().filter(|_| cx.store.generation_of(to.id) == generation).map(HashPage::from)
+        else {
+            return decline(cx, to, RefusedWhy::Storage);
+        };
+        let (now_ms, mut entries) = (cx.listed_at_ms(with_expired), Vec::new());
+        for (engine_key, record) in &page.entries {
+            let held = Held::of_record(record).ok().filter(|held| held.lives_at(now_ms));
+            if let Some(((_, key), held)) = key_in(&engine_key[RECORD_PREFIX_BYTES..]).zip(held) {
+                let kind = usize::from(held.kind.for_clients() as u8);
+                entries
+                    .push((engine_key.slice_ref(key), Bytes::from_static(&[0, 1, 2, 3, 4, 5][kind..=kind])));
+            }
+        }
+        let (next, looked_at) = (page.next.map(|next| next.hash), page.entries.len() as u32);
+        responder.send(cx, to, Message::Keys { from, entries, next, looked_at });
+    }
+
+    // --- its state ---
+
+    /// Whether that read of a peer is loaded, and waits for its turn.
+    pub fn holds_loaded(&self, from: ReplyTo) -> bool {
+        let mut peers = self.loaded.get(from.id).into_iter().flatten().filter_map(Reader::peer);
+        peers.any(|it| (it.member, it.op) == (from.member, from.op))
+    }
+
+    /// Returns the peers whose answers wait for the disk.
+    pub fn held(&self) -> impl Iterator<Item = ReplyTo> {
+        self.loads
+            .iter()
+            .filter_map(|(_, load)| load.reader.peer())
+            .chain(self.listings.iter().map(|it| it.0))
+    }
+
+    pub fn has_op(&self, op: OpId) -> bool {
+        self.loads.contains(op)
+    }
+
+    #[inline]
+    pub fn op_count(&self) -> usize {
+        self.loads.len()
+    }
+}

@@ -1,0 +1,220 @@
+//! Clients that wait for a key to get elements. They wait at their own node, and nothing about them is
+//! stored: a waiter is only told when to look again (`blocked.rs`).
+//!
+//! An owner sees each change when it applies a step. Another node asks the nearest owner to tell it. Because
+//! such a message may get lost, the first waiter of each key also looks once a second.
+
+use super::paxos::{ReplyTo, electorate, is_heard, nearest};
+use crate::base::{BTreeMap, BTreeSet, Bug, MemberId, Micros, hash_key};
+use crate::data::client::{Refusal, Reply, RequestId, Wait, Waiter};
+use crate::data::context::Context;
+use crate::data::store::JournalId;
+use crate::data::timers::Timer;
+use crate::data::timing::{WAITER_POLL_AFTER_WAKE, WAITER_POLL_EVERY, WATCHED_FOR};
+use crate::message::JournalMessage as Message;
+use crate::value::{Held, Kind, key_in};
+use alloc::vec::Vec;
+use bytes::Bytes;
+use smallvec::SmallVec;
+
+/// Most waits of a shard, and most keys that it watches for other nodes.
+const COUNT_MAX: usize = 1 << 20;
+
+/// A journal, the hash of a key, and the type that is waited for.
+type Topic = (JournalId, u64, Kind);
+
+#[derive(Debug, Clone, Default)]
+pub struct Waiters {
+    parked: BTreeMap<Waiter, Parked>,
+    queues: BTreeMap<Topic, Queue>,
+    deadlines: BTreeSet<(Micros, Waiter)>,
+    /// The earliest time for which a timer is set.
+    armed: Option<Micros>,
+    /// Other nodes that wait, and until when.
+    watchers: BTreeMap<Topic, SmallVec<[(MemberId, Micros); 2]>>,
+    /// What streams were like when their waiters were last woken. Most changes of a stream with groups are no
+    /// news to a waiter.
+    streams: BTreeMap<Topic, [u64; 3]>,
+}
+
+#[derive(Debug, Clone)]
+struct Parked {
+    client: RequestId,
+    topics: SmallVec<[Topic; 1]>,
+    until: Micros,
+}
+
+/// Those who wait for one key, the longest first. It is never empty.
+#[derive(Debug, Clone, Default)]
+struct Queue {
+    waiters: BTreeSet<Waiter>,
+    poll_at: Micros,
+    /// The owner that was asked to tell of it, if this node is none.
+    source: Option<MemberId>,
+}
+
+/// Asks an owner to tell of a key, unless this node sees its changes itself.
+fn watch(cx: &mut Context, (id, hash, kind): Topic) -> Option<MemberId> {
+    let owners = (!cx.owns(id.partition)).then(|| nearest(cx, electorate(cx, id.partition).members()))?;
+    let owner = owners.into_iter().find(|owner| is_heard(cx, *owner, id.partition))?;
+    cx.send_journal(id, owner, 0, Message::Watch { hash, kind });
+    Some(owner)
+}
+
+impl Waiters {
+    pub fn park(&mut self, cx: &mut Context, id: JournalId, client: RequestId, wait: Wait) {
+        let (Wait { keys, kind, waiter, patience }, now) = (wait, cx.now().mono);
+        self.release(cx, waiter, false);
+        if patience == Micros(0) {
+            return cx.reply(client, Reply::Woken(false));
+        }
+        if self.parked.len() >= COUNT_MAX {
+            return cx.refuse(client, Refusal::TryAgain("too many clients are blocked"));
+        }
+        let topics: SmallVec<_> = keys.iter().map(|key| (id, hash_key(key), kind)).collect();
+        for topic in &topics {
+            let new = || Queue {
+                waiters: BTreeSet::new(),
+                poll_at: now + WAITER_POLL_EVERY,
+                source: watch(cx, *topic),
+            };
+            self.queues.entry(*topic).or_insert_with(new).waiters.insert(waiter);
+        }
+        self.parked.insert(waiter, Parked { client, topics, until: now + patience });
+        self.deadlines.insert((now + patience, waiter));
+        self.arm(cx);
+    }
+
+    fn arm(&mut self, cx: &mut Context) {
+        let first = self.deadlines.iter().next().map(|(until, _)| *until);
+        if let Some(at) = first.filter(|at| self.armed.is_none_or(|armed| *at < armed)) {
+            self.armed = Some(at);
+            cx.timers.set(at, Timer::Waits);
+        }
+    }
+
+    fn release(&mut self, cx: &mut Context, waiter: Waiter, has_elements: bool) {
+        let Some(Parked { client, topics, until }) = self.parked.remove(&waiter) else { return };
+        self.deadlines.remove(&(until, waiter));
+        for topic in topics {
+            let queue = self.queues.get_mut(&topic);
+            if queue.is_some_and(|queue| queue.waiters.remove(&waiter) && queue.waiters.is_empty()) {
+                self.queues.remove(&topic);
+            }
+        }
+        cx.reply(client, Reply::Woken(has_elements));
+    }
+
+    /// Releases the first waiters of a key. Those of a stream may be of different groups or of none, so all
+    /// of them go.
+    fn release_first(&mut self, cx: &mut Context, topic: Topic, count: u64, has_elements: bool) {
+        let count = if topic.2 == Kind::Stream { usize::MAX } else { count as usize };
+        let first = self.queues.get(&topic).into_iter().flat_map(|queue| queue.waiters.iter().take(count));
+        first
+            .copied()
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|waiter| self.release(cx, waiter, has_elements));
+    }
+
+    /// The time of some waiters is over.
+    pub fn on_timer(&mut self, cx: &mut Context) {
+        let now = cx.now().mono;
+        self.armed.take_if(|at| *at <= now);
+        while let Some(&(_, waiter)) = self.deadlines.iter().next().filter(|(until, _)| *until <= now) {
+            self.release(cx, waiter, false);
+        }
+        self.arm(cx);
+    }
+
+    /// Records have changed here.
+    #[inline]
+    pub fn on_changes<'a>(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
+    ) {
+        if self.queues.is_empty() && self.watchers.is_empty() && self.streams.is_empty() {
+            return;
+        }
+        for (record_key, record) in changes {
+            let Some((_, key)) = key_in(record_key) else { continue };
+            // A deleted key, or one of any other type, may have been a stream. Its blocked consumers then
+            // have to get an error.
+            let is_awaited = |kind: &Kind| matches!(kind, Kind::List | Kind::SortedSet | Kind::Stream);
+            let kind = record.and_then(Kind::of_record).filter(is_awaited);
+            let topic = (id, hash_key(key), kind.unwrap_or(Kind::Stream));
+            let known = self.streams.remove(&topic);
+            if self.queues.contains_key(&topic) || self.watchers.contains_key(&topic) || known.is_some() {
+                let shape = kind
+                    .and(record)
+                    .and_then(|it| Held::of_record(&Bytes::copy_from_slice(it)).ok()?.shape());
+                if let Some(news) = shape.filter(|_| topic.2 == Kind::Stream).map(|shape| shape.news()) {
+                    self.streams.insert(topic, news);
+                    if known == Some(news) {
+                        continue;
+                    }
+                }
+                self.wake_everywhere(cx, topic, shape.map_or(0, |shape| shape.length));
+            }
+        }
+    }
+
+    /// All keys of a journal are gone. That is news only to the consumers of streams, which get an error.
+    #[cold]
+    pub fn on_flush(&mut self, cx: &mut Context, id: JournalId) {
+        let all = self.queues.keys().chain(self.watchers.keys()).chain(self.streams.keys());
+        for topic in all.copied().filter(|it| (it.0, it.2) == (id, Kind::Stream)).collect::<Vec<_>>() {
+            self.streams.remove(&topic);
+            self.wake_everywhere(cx, topic, 0);
+        }
+    }
+
+    fn wake_everywhere(&mut self, cx: &mut Context, topic @ (id, hash, kind): Topic, count: u64) {
+        for (member, _) in self.watchers.get(&topic).into_iter().flatten() {
+            cx.send_journal(id, *member, 0, Message::Wake { hash, kind, count });
+        }
+        self.on_wake(cx, topic, count);
+    }
+
+    /// A key has so many elements now.
+    pub fn on_wake(&mut self, cx: &mut Context, topic: Topic, count: u64) {
+        self.release_first(cx, topic, count, count > 0);
+        if let Some(queue) = self.queues.get_mut(&topic) {
+            queue.poll_at = queue.poll_at.min(cx.now().mono + WAITER_POLL_AFTER_WAKE);
+        }
+    }
+
+    /// Another node waits for a key.
+    pub fn on_watch(&mut self, cx: &Context, peer: ReplyTo, hash: u64, kind: Kind) {
+        if self.watchers.len() < COUNT_MAX {
+            let watchers = self.watchers.entry((peer.id, hash, kind)).or_default();
+            watchers.retain(|(member, _)| *member != peer.member);
+            watchers.push((peer.member, cx.now().mono + WATCHED_FOR));
+        }
+    }
+
+    /// Regular work.
+    pub fn tick(&mut self, cx: &mut Context) {
+        let (now, mut due) = (cx.now().mono, Vec::new());
+        self.watchers.retain(|_, watchers| {
+            watchers.retain(|(_, until)| now < *until);
+            !watchers.is_empty()
+        });
+        self.streams.retain(|topic, _| self.queues.contains_key(topic) || self.watchers.contains_key(topic));
+        for (topic, queue) in self.queues.iter_mut() {
+            if queue.poll_at <= now
+                || queue.source.is_some_and(|owner| !is_heard(cx, owner, topic.0.partition))
+            {
+                (queue.poll_at, queue.source) = (now + WAITER_POLL_EVERY, watch(cx, *topic));
+                due.push(*topic);
+            }
+        }
+        for topic in due {
+            if !cx.has_bug(Bug::WaiterDoesNotPoll) {
+                self.release_first(cx, topic, 1, false);
+            }
+        }
+    }
+}
