@@ -34,7 +34,7 @@ impl Control {
     /// Whether another member has failed to adopt a topology that has been in force here for a while.
     pub(super) fn is_member_behind(&self, member: MemberId) -> bool {
         self.current.as_ref().is_some_and(|current| current.me != member)
-            && self.ledger.epoch_of(member) < self.arrivals.overdue
+            && self.suspicions.epoch_of(member) < self.arrivals.overdue
     }
     /// Looks again at what there is to decide once a member counts as behind.
     pub(super) fn watch_adoption(&mut self) {
@@ -43,7 +43,7 @@ impl Control {
         if let Some((awaited, _)) = self.arrivals.awaited.take_if(|(_, at)| now.since(*at) >= ADOPTED_WITHIN)
         {
             self.arrivals.overdue = awaited;
-            if self.ledger.members().any(|member| self.is_member_behind(member)) {
+            if self.suspicions.members().any(|member| self.is_member_behind(member)) {
                 self.schedule.look_again(now);
             }
         }

@@ -2,17 +2,17 @@
 //! decision on.
 //!
 //! This file connects the parts. `admission` says who may join, `evolution` computes the next topology, `schedule` says
-//! when to propose it, and a register of the members decides it, with `voter` as this node's vote. A decided topology is
+//! when to propose it, and a register of the members decides it, with `acceptor` as this node's vote. A decided topology is
 //! in force here once it is durable.
 
+use super::acceptor::TopologyAcceptor;
 use super::away::Candidate;
+use super::durable_state::{SLOT_FORMER_TOPOLOGY, SLOT_TOPOLOGY};
 use super::evolution::{self, Requests};
 use super::inheritance::Inheritance;
-use super::keeper::{SLOT_FORMER_TOPOLOGY, SLOT_TOPOLOGY};
 use super::outbox::Outbox;
 use super::reports::{Reports, Subject, holds};
 use super::schedule::Schedule;
-use super::voter::Voter;
 use super::{Control, Current, Departure, Learned, Leave, Notice, admission};
 use crate::base::trace::{Kind, split};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId, Reader};
@@ -70,9 +70,9 @@ impl Control {
         if request.put_back.is_some() && current.topology.member_named(&request.name).is_none() {
             return self.welcome(address); // Its member has left meanwhile.
         }
-        let ledger = &self.ledger;
-        let is_down = |id| ledger.is_down(id);
-        let vote = match self.voter.accepted_value() {
+        let suspicions = &self.suspicions;
+        let is_down = |id| suspicions.is_down(id);
+        let vote = match self.acceptor.accepted_value() {
             None => admission::Vote::Open,
             Some(_) => admission::Vote::Given,
         };
@@ -141,7 +141,7 @@ impl Control {
         members
             .filter(|member| !member.leaving)
             .map(|member| member.id)
-            .filter(|id| self.is_me(*id) || !(self.ledger.is_down(*id) || self.broken.contains_key(id)))
+            .filter(|id| self.is_me(*id) || !(self.suspicions.is_down(*id) || self.broken.contains_key(id)))
     }
     /// Looks at what there is to do, and proposes it when its time has come.
     pub(super) fn consider(&mut self, now: Micros) {
@@ -223,12 +223,12 @@ impl Control {
         let is_possible = |departure: &&Departure| {
             departure.how == Leave::Away
                 && !departure.is_under_way(topology)
-                && departure.obstacle(topology, |id| self.ledger.is_down(id)).is_none()
+                && departure.obstacle(topology, |id| self.suspicions.is_down(id)).is_none()
         };
         let member = departures.iter().find(is_possible).map(|it| it.member);
         let candidate = |member| Candidate {
             member,
-            incarnation: self.ledger.incarnation_of(member),
+            incarnation: self.suspicions.incarnation_of(member),
             epoch: topology.epoch,
         };
         self.away.follow(member.map(candidate));
@@ -253,7 +253,7 @@ impl Control {
             reports: &self.reports,
             adopted: &self.adopted(),
             dead_newcomers: &self.joins.dead,
-            long_down: &self.ledger.down_for(now, GIVEN_UP_AFTER),
+            long_down: &self.suspicions.down_for(now, GIVEN_UP_AFTER),
             extension: &current.extension,
             redundant: self.away.redundant(),
             inheritance: self.inheritance.as_ref(),
@@ -272,7 +272,7 @@ impl Control {
         {
             let misled = self.folder.misled();
             self.on_put_back(now, me, start, &misled);
-            self.ledger
+            self.suspicions
                 .members()
                 .for_each(|member| self.out.say(member, Word::PutBack { start, misled: misled.clone() }));
             self.schedule.look_again_at(now + MOVE_AGAIN);
@@ -305,7 +305,7 @@ impl Control {
         }
         let before =
             if is_own { 0 } else { self.first_live().take_while(|id| !self.is_me(*id)).count() as u64 };
-        let found = (amount, self.voter.pending_since());
+        let found = (amount, self.acceptor.pending_since());
         self.schedule.plan(now, found, before, self.proposer.not_before());
     }
     fn propose(&mut self, now: Micros) {
@@ -380,7 +380,7 @@ impl Control {
     pub(super) fn on_prepare(&mut self, now: Micros, from: MemberId, epoch: Epoch, ballot: Ballot) {
         if self.may_vote(from, epoch) {
             self.proposer.on_round(ballot.round);
-            self.voter.on_prepare(now, from, ballot, &mut self.keeper, &mut self.out);
+            self.acceptor.on_prepare(now, from, ballot, &mut self.durable, &mut self.out);
         }
     }
     pub(super) fn on_accept(&mut self, now: Micros, from: MemberId, epoch: Epoch, proposal: Proposal<Bytes>) {
@@ -393,7 +393,7 @@ impl Control {
         let Some((next, _)) = decoded(&proposal.value) else { return };
         if self.current.as_ref().is_some_and(|current| follows(&next, current)) {
             self.proposer.on_round(proposal.ballot.round);
-            self.voter.on_accept(now, from, proposal, &mut self.keeper, &mut self.out);
+            self.acceptor.on_accept(now, from, proposal, &mut self.durable, &mut self.out);
             self.schedule.look_again(now);
         }
     }
@@ -402,7 +402,7 @@ impl Control {
 
     /// A member has a newer topology: perhaps the very value that this voter has accepted.
     pub(super) fn on_newer(&mut self, header: &Header) {
-        let accepted = self.voter.accepted_value().filter(|bytes| Control::hash_of(bytes) == header.hash);
+        let accepted = self.acceptor.accepted_value().filter(|bytes| Control::hash_of(bytes) == header.hash);
         match accepted.cloned() {
             Some(bytes) => self.on_topology(&bytes),
             None => self.fetcher.want(header.epoch, header.member),
@@ -461,9 +461,9 @@ impl Control {
         if let Some(former) =
             self.current.as_ref().filter(|current| current.topology.lineage != topology.lineage)
         {
-            self.keeper.keep(SLOT_FORMER_TOPOLOGY, former.bytes.clone());
+            self.durable.keep(SLOT_FORMER_TOPOLOGY, former.bytes.clone());
         }
-        let version = self.keeper.keep(SLOT_TOPOLOGY, bytes.clone());
+        let version = self.durable.keep(SLOT_TOPOLOGY, bytes.clone());
         let (topology, extension) = (Arc::new(topology), Arc::new(extension));
         self.learned = Some(Learned { topology, extension, bytes, me, version });
         self.arrivals.learned_at.get_or_insert(self.now);
@@ -493,7 +493,7 @@ impl Control {
         }
         let mut bytes = Vec::new();
         topology.encode(&mut bytes);
-        self.keeper.keep(SLOT_TOPOLOGY, bytes.into());
+        self.durable.keep(SLOT_TOPOLOGY, bytes.into());
         self.refused = Some(reason);
         self.out.notice(Notice::Left);
     }
@@ -518,7 +518,7 @@ impl Control {
             self.out.notice(Notice::Recovered);
             self.inheritance = Inheritance::read(&former.bytes);
             // Its votes were about the other lineage, whose epoch may be the same.
-            self.voter = Voter::new(self.config.sabotage);
+            self.acceptor = TopologyAcceptor::new(self.config.sabotage);
             self.conflicts.end(|_| true);
             // Two branches of a topology may have given one id to different members.
             let is_same = |id: MemberId| {
@@ -554,13 +554,13 @@ impl Control {
             self.admission.on_protocol_raised(&topology);
         }
         self.gate.follow(now, &topology, &extension, me);
-        self.ledger.follow(&topology, me);
-        self.prober.follow(&self.ledger);
-        let ledger = &self.ledger;
-        self.clocks.follow(|id| ledger.members().any(|member| member == id));
-        self.round_trips.follow(|id| ledger.members().any(|member| member == id));
+        self.suspicions.follow(&topology, me);
+        self.prober.follow(&self.suspicions);
+        let suspicions = &self.suspicions;
+        self.clocks.follow(|id| suspicions.members().any(|member| member == id));
+        self.round_trips.follow(|id| suspicions.members().any(|member| member == id));
         self.broken.retain(|id, _| topology.member(*id).is_some());
-        self.voter.follow(topology.epoch);
+        self.acceptor.follow(topology.epoch);
         self.proposer.reset();
         self.reports.follow(&topology, me);
         self.departures.keep(|departure| {
@@ -605,7 +605,8 @@ impl Control {
     }
     pub(super) fn fetch(&mut self, now: Micros) {
         let Some(current) = &self.current else { return };
-        let live = || self.ledger.members().filter(|id| !self.ledger.is_down(*id)).collect::<Vec<_>>();
+        let live =
+            || self.suspicions.members().filter(|id| !self.suspicions.is_down(*id)).collect::<Vec<_>>();
         let have = self.newest_epoch(current);
         let random = &mut self.random;
         if let Some(source) = self.fetcher.due(now, have, || random.pick(&live()).copied()) {

@@ -6,7 +6,7 @@
 //!
 //! The node judges itself. A late message then never looks like an old folder.
 
-use super::keeper::{Keeper, SLOT_STARTS};
+use super::durable_state::{DurableState, SLOT_STARTS};
 use super::outbox::Outbox;
 use super::starts::{Noted, Starts};
 use crate::base::{Bug, MemberId, Micros, Random, Sabotage, VecMap};
@@ -41,11 +41,11 @@ pub(super) struct FolderCheck {
     peers: VecMap<MemberId, Peer>,
     /// The newest own mark that is durable.
     durable: Option<StartMark>,
-    /// The own mark on its way to the disk, with its version in the keeper.
+    /// The own mark on its way to the disk, with its version in the durable state.
     writing: Option<(u64, StartMark)>,
     /// Data was written since the counter last went up.
     has_written: bool,
-    /// The record differs from what was given to the keeper.
+    /// The record differs from what was given to the durable state.
     is_dirty: bool,
     /// The record is not written again before this, unless something urgent changes.
     write_at: Micros,
@@ -233,8 +233,9 @@ impl FolderCheck {
         nonce == self.nonce
     }
     /// Something has become durable: a new mark is told.
-    pub fn on_persisted(&mut self, now: Micros, keeper: &Keeper, out: &mut Outbox) {
-        let Some((_, mark)) = self.writing.take_if(|(version, _)| *version <= keeper.durable(SLOT_STARTS))
+    pub fn on_persisted(&mut self, now: Micros, durable: &DurableState, out: &mut Outbox) {
+        let Some((_, mark)) =
+            self.writing.take_if(|(version, _)| *version <= durable.durable_version(SLOT_STARTS))
         else {
             return;
         };
@@ -254,7 +255,7 @@ impl FolderCheck {
         &mut self,
         now: Micros,
         (is_silent, is_down): (impl Fn(MemberId) -> bool, impl Fn(MemberId) -> bool),
-        keeper: &mut Keeper,
+        durable: &mut DurableState,
         out: &mut Outbox,
     ) {
         if self.waits_until.is_some_and(|until| until <= now || self.awaited().all(&is_silent)) {
@@ -270,7 +271,7 @@ impl FolderCheck {
             if core::mem::take(&mut self.has_written) {
                 self.starts.count();
             }
-            let version = keeper.keep(SLOT_STARTS, self.starts.encode());
+            let version = durable.keep(SLOT_STARTS, self.starts.encode());
             self.writing = self.starts.latest().map(|latest| (version, latest));
             (self.is_dirty, self.write_at) = (false, now + COUNT_EVERY);
         }

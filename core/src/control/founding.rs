@@ -6,7 +6,7 @@
 //! young cluster.
 
 use super::decision::encoded;
-use super::keeper::{SLOT_STARTS, SLOT_TOPOLOGY};
+use super::durable_state::{SLOT_STARTS, SLOT_TOPOLOGY};
 use super::safeguards::all_misled;
 use super::starts::Starts;
 use super::{Control, PROTOCOL};

@@ -4,11 +4,11 @@
 //! If this node is suspected itself, it names a greater incarnation to show that it lives. The file also runs the
 //! probes, and reports when a member goes Down or comes back.
 
-use super::ledger::{Change, REPORTERS_NEEDED};
+use super::suspicions::{Change, REPORTERS_NEEDED};
 use super::{Control, Greeted, Notice};
 use crate::base::trace::{Kind, split};
 use crate::base::{Bug, Epoch, MemberId, Micros, Now, Writer};
-use crate::control::keeper::SLOT_INCARNATION;
+use crate::control::durable_state::SLOT_INCARNATION;
 use crate::message::{Header, News, StartMark, Suspicion, Word};
 use alloc::vec::Vec;
 
@@ -63,8 +63,8 @@ impl Control {
             // A report that this node made in an earlier life is still one of this member.
             let at = now - Micros::from_millis(u64::from(suspicion.age_ms));
             let (target, reporter) = (suspicion.target, suspicion.reporter);
-            let before = self.ledger.incarnation_of(target);
-            let (is_new, change) = self.ledger.on_report(target, suspicion.incarnation, reporter, at);
+            let before = self.suspicions.incarnation_of(target);
+            let (is_new, change) = self.suspicions.on_report(target, suspicion.incarnation, reporter, at);
             if suspicion.incarnation > before {
                 self.prober.forget(target);
             }
@@ -79,7 +79,7 @@ impl Control {
     /// until then whoever believes that stands in for it.
     fn hear_of_absence(&mut self, suspicions: &[Suspicion]) {
         let Some(me) = self.current.as_ref().map(|current| current.me) else { return };
-        let needed = REPORTERS_NEEDED.min(self.ledger.members().count());
+        let needed = REPORTERS_NEEDED.min(self.suspicions.members().count());
         let of_me = || suspicions.iter().filter(|suspicion| suspicion.target == me);
         let Some(gone_at) = of_me().map(|suspicion| suspicion.incarnation).max() else { return };
         let reporters = of_me().filter(|suspicion| suspicion.incarnation == gone_at).count();
@@ -89,9 +89,9 @@ impl Control {
         }
     }
     fn on_news(&mut self, now: Micros, news: News) {
-        let before = self.ledger.incarnation_of(news.member);
-        let (change, is_newer_epoch) = self.ledger.on_news(news);
-        if self.ledger.incarnation_of(news.member) > before {
+        let before = self.suspicions.incarnation_of(news.member);
+        let (change, is_newer_epoch) = self.suspicions.on_news(news);
+        if self.suspicions.incarnation_of(news.member) > before {
             self.prober.forget(news.member);
         }
         if is_newer_epoch {
@@ -104,10 +104,10 @@ impl Control {
         let Some(current) = &self.current else { return };
         let count = current.topology.members.len() as u64;
         let few = TELL_SOME_COUNT as u64;
-        if !self.ledger.has_reported(now, target, current.me)
+        if !self.suspicions.has_reported(now, target, current.me)
             && (count <= TELL_ALL_COUNT as u64 || self.random.chance(few, count))
         {
-            self.prober.start(now, target, &self.ledger, &mut self.out);
+            self.prober.start(now, target, &self.suspicions, &mut self.out);
         }
     }
     /// Somebody knows this node by an incarnation, and perhaps suspects it: a greater one says that it lives.
@@ -126,11 +126,11 @@ impl Control {
         self.incarnation = incarnation;
         let mut bytes = Vec::new();
         Writer(&mut bytes).u64(incarnation);
-        self.keeper.keep(SLOT_INCARNATION, bytes.into());
+        self.durable.keep(SLOT_INCARNATION, bytes.into());
     }
     /// Says something that others should hear soon.
     pub(super) fn tell(&mut self, word: &Word) {
-        let mut members: Vec<MemberId> = self.ledger.members().collect();
+        let mut members: Vec<MemberId> = self.suspicions.members().collect();
         if members.len() > TELL_ALL_COUNT {
             self.random.shuffle(&mut members);
             members.truncate(TELL_SOME_COUNT);
@@ -176,7 +176,7 @@ impl Control {
     }
     pub(super) fn on_ack(&mut self, now: Micros, from: MemberId, nonce: u64) {
         let Some(started) = self.prober.on_ack(from, nonce, &mut self.out) else { return };
-        self.ledger.on_heard(now, from);
+        self.suspicions.on_heard(now, from);
         // The driver may be late with its word that the link works again; an answer is as good.
         if self.broken.get(&from).is_some_and(|since| *since < started) {
             self.broken.remove(&from);
@@ -187,12 +187,12 @@ impl Control {
             let word = Word::ProbedFor { nonce: asker.1, target, alive: true };
             return self.out.say(asker.0, word);
         }
-        if self.ledger.members().any(|id| id == target) {
-            self.prober.on_probe_for(now, asker, target, &self.ledger, &mut self.out);
+        if self.suspicions.members().any(|id| id == target) {
+            self.prober.on_probe_for(now, asker, target, &self.suspicions, &mut self.out);
         }
     }
     pub(super) fn on_link(&mut self, now: Micros, member: MemberId, up: Option<Greeted>) {
-        if !self.ledger.members().any(|id| id == member) {
+        if !self.suspicions.members().any(|id| id == member) {
             return;
         }
         if let Some(greeted) = up {
@@ -204,28 +204,28 @@ impl Control {
         } else {
             self.broken.entry(member).or_insert(now);
         }
-        self.prober.start(now, member, &self.ledger, &mut self.out);
+        self.prober.start(now, member, &self.suspicions, &mut self.out);
     }
     /// Runs the probes and judges the ledger.
     pub(super) fn watch(&mut self, now: Micros) {
         let Some(me) = self.current.as_ref().map(|current| current.me) else { return };
-        if self.prober.take_review(now, &self.ledger) {
+        if self.prober.take_review(now, &self.suspicions) {
             let apart = self.clocks.apart(Now { mono: now, wall: self.wall });
-            for &member in self.broken.keys().chain(&apart).filter(|id| !self.ledger.is_down(**id)) {
-                self.prober.start(now, member, &self.ledger, &mut self.out);
+            for &member in self.broken.keys().chain(&apart).filter(|id| !self.suspicions.is_down(**id)) {
+                self.prober.start(now, member, &self.suspicions, &mut self.out);
             }
         }
-        let failed = self.prober.tick(now, &self.ledger, &mut self.out);
+        let failed = self.prober.tick(now, &self.suspicions, &mut self.out);
         for (target, incarnation) in &failed {
             let [low, high] = split(*incarnation);
             let payload = [u32::from(target.0), u32::from(me.0), low, high];
             self.event(now, Kind::Suspected, &payload);
-            let _ = self.ledger.on_report(*target, *incarnation, me, now);
+            let _ = self.suspicions.on_report(*target, *incarnation, me, now);
         }
         if !failed.is_empty() {
             self.tell(&Word::Gossip);
         }
-        for change in self.ledger.judge(now) {
+        for change in self.suspicions.judge(now) {
             self.on_change(now, Some(change));
         }
     }
@@ -255,10 +255,10 @@ impl Control {
         let epoch = |id: MemberId| {
             if id == current.me {
                 Some(current.topology.epoch)
-            } else if self.ledger.is_down(id) || self.is_member_behind(id) {
+            } else if self.suspicions.is_down(id) || self.is_member_behind(id) {
                 None
             } else {
-                Some(self.ledger.epoch_of(id))
+                Some(self.suspicions.epoch_of(id))
             }
         };
         current.topology.members.iter().map(|member| (member.id, epoch(member.id))).collect()

@@ -23,11 +23,11 @@ impl Control {
     fn is_unanswering(&self, id: MemberId) -> bool {
         self.folder.awaits(id)
             || self.broken.contains_key(&id)
-            || self.ledger.liveness_of(self.now, id) != Liveness::Up
+            || self.suspicions.liveness_of(self.now, id) != Liveness::Up
     }
     /// When to introduce itself next.
     pub(super) fn introductions_due(&self) -> Option<Micros> {
-        let mut silent = self.folder.awaited().chain(self.ledger.doubted(self.now).map(|(id, _)| id));
+        let mut silent = self.folder.awaited().chain(self.suspicions.doubted(self.now).map(|(id, _)| id));
         (!self.broken.is_empty() || silent.next().is_some()).then_some(self.introduce_at)
     }
     pub(super) fn introduce_if_due(&mut self, now: Micros) {
@@ -36,7 +36,7 @@ impl Control {
             let is_starting = self.folder.state() == Folder::Unchecked;
             self.introduce_at = now + if is_starting { INTRODUCE_SOON } else { INTRODUCE_EVERY };
             let members: Vec<MemberId> =
-                self.ledger.members().filter(|id| self.is_unanswering(*id)).collect();
+                self.suspicions.members().filter(|id| self.is_unanswering(*id)).collect();
             members.into_iter().for_each(|member| self.introduce_to(member));
         }
     }
@@ -56,7 +56,7 @@ impl Control {
         let is_sound = |id| !self.is_unanswering(id) && put_back.iter().all(|(member, _)| *member != id);
         match self.folder.put_back() {
             None if put_back.is_empty() && !self.folder.is_misled(self.config.store) => Trust::Intact,
-            Some(_) if !self.ledger.members().any(is_sound) => Trust::Old,
+            Some(_) if !self.suspicions.members().any(is_sound) => Trust::Old,
             _ => Trust::Misled,
         }
     }

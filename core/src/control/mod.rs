@@ -18,7 +18,7 @@
 //!
 //! - `config`, `io` and `snapshot` are the values that go in and out;
 //! - `first_start` says whether a node without a cluster may begin one;
-//! - `gossip` takes in what members say, `prober` and `ledger` detect failures, `clocks` compares wall clocks;
+//! - `gossip` takes in what members say, `prober` and `suspicions` detect failures, `clocks` compares wall clocks;
 //! - `folder_check` finds out whether this node runs on an old copy of its folder, by the record in `starts`;
 //! - `introductions` finds out who runs at the address of a silent member, and `conflicts` keeps those that contradict this node;
 //! - `decision` leads from a request to a topology in force, with `admission` (who may join), `departure` (who may leave),
@@ -27,8 +27,8 @@
 //!   `protocol_gate` (when all members speak the newest protocol), `spread` (when a setting holds),
 //!   `repeated` (requests of operators), `reports` (what shards say),
 //!   `away` (whether a member's data can be done without), `evolution` and `safeguards` (the next topology and its extension),
-//!   `schedule` (when to propose it) and `voter` (this node's vote);
-//! - `keeper` waits for the disk, `behind` notices that it waits too long, `fetcher` gets a topology that this node missed,
+//!   `schedule` (when to propose it) and `acceptor` (this node's vote);
+//! - `durable_state` waits for the disk, `behind` notices that it waits too long, `fetcher` gets a topology that this node missed,
 //!   `outbox` collects outputs, and `founding` starts a new cluster from surviving members, with the
 //!   `inheritance` of those that know later settings.
 
@@ -42,10 +42,11 @@ mod first_start;
 mod folder_check;
 mod gossip;
 mod introductions;
-mod ledger;
 mod prober;
 mod starts;
+mod suspicions;
 
+mod acceptor;
 mod admission;
 mod assignment;
 mod away;
@@ -63,14 +64,13 @@ mod safeguards;
 mod schedule;
 mod spread;
 mod users;
-mod voter;
 mod voter_list;
 
 mod behind;
+mod durable_state;
 mod fetcher;
 mod founding;
 mod inheritance;
-mod keeper;
 mod outbox;
 #[cfg(feature = "std")]
 mod restored;
@@ -82,11 +82,11 @@ pub use first_start::FirstStart;
 pub use founding::{Founding, FoundingError};
 pub use io::{Destination, Greeted, Input, Notice, Output};
 pub use keyspaces::{KEYSPACE_COUNT_MAX, KeyspaceRequest};
-pub use ledger::{REPORTERS_NEEDED, Suspected};
 pub use loss::{Dropped, Histories, Loss};
 pub use newcomers::CALL_OFF_SECONDS;
 pub use snapshot::{MemberSnapshot, Snapshot};
 pub use spread::Spread;
+pub use suspicions::{REPORTERS_NEEDED, Suspected};
 pub use users::UsersRequest;
 
 use crate::base::VecMap;
@@ -95,17 +95,19 @@ use crate::base::{Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random
 use crate::message::{ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, Protocols, Word};
 use crate::register::{Answer, Proposal, Proposer};
 use crate::ring::{Ancestry, ClusterView, Extension, Folder, Liveness, Report, Topology, View, fence};
+use acceptor::TopologyAcceptor;
 use admission::Admission;
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use away::AwayCheck;
 use bytes::Bytes;
 use clocks::Clocks;
 use conflicts::Conflicts;
+use durable_state::{
+    DurableState, SLOT_ACCEPTOR, SLOT_FORMER_TOPOLOGY, SLOT_INCARNATION, SLOT_STARTS, SLOT_TOPOLOGY,
+};
 use fetcher::Fetcher;
 use folder_check::FolderCheck;
 use inheritance::Inheritance;
-use keeper::{Keeper, SLOT_ACCEPTOR, SLOT_FORMER_TOPOLOGY, SLOT_INCARNATION, SLOT_STARTS, SLOT_TOPOLOGY};
-use ledger::Ledger;
 use outbox::Outbox;
 use prober::Prober;
 use protocol_gate::ProtocolGate;
@@ -114,7 +116,7 @@ use reports::Reports;
 use round_trips::RoundTrips;
 use schedule::Schedule;
 use starts::Starts;
-use voter::Voter;
+use suspicions::Suspicions;
 
 /// The least that each decision notes as [`Extension::protocol`]. A majority may do that for all, because no
 /// older node is listened to. A newer protocol needs all members: see `protocol_gate`.
@@ -131,7 +133,7 @@ const STALL: Micros = Micros::from_millis(250);
 pub struct Control {
     config: Config,
     out: Outbox,
-    keeper: Keeper,
+    durable: DurableState,
     incarnation: u64,
     /// How often others had taken this node for gone.
     returns: u32,
@@ -142,11 +144,11 @@ pub struct Control {
     /// A newer one on its way to the disk: in force when that is done.
     learned: Option<Learned>,
     arrivals: behind::Arrivals,
-    ledger: Ledger,
+    suspicions: Suspicions,
     prober: Prober,
     /// Members whose link is broken, and since when.
     broken: VecMap<MemberId, Micros>,
-    voter: Voter,
+    acceptor: TopologyAcceptor,
     proposer: Proposer<Bytes>,
     admission: Admission,
     joins: newcomers::Joins,
@@ -205,7 +207,7 @@ struct Learned {
     extension: Arc<Extension>,
     bytes: Bytes,
     me: MemberId,
-    /// Its version in the keeper.
+    /// Its version in the durable state.
     version: u64,
 }
 
@@ -227,17 +229,17 @@ impl Control {
         );
         let mut control = Control {
             out: Outbox::new(config.trace),
-            keeper: Keeper::new(),
+            durable: DurableState::new(),
             incarnation: 0,
             returns: 0,
             gone_at: 0,
             current: None,
             learned: None,
             arrivals: Default::default(),
-            ledger: Ledger::new(config.sabotage),
+            suspicions: Suspicions::new(config.sabotage),
             prober,
             broken: VecMap::new(),
-            voter: Voter::new(config.sabotage),
+            acceptor: TopologyAcceptor::new(config.sabotage),
             proposer,
             admission: Admission::new(random.fork("admission"), config.sabotage),
             joins: Default::default(),
@@ -316,9 +318,9 @@ impl Control {
             self.incarnation = r.u64().map_err(|error| damaged("incarnation", error))?;
         }
         if let Some(bytes) = slot(SLOT_ACCEPTOR) {
-            let restored = Voter::restore(self.config.sabotage, bytes);
-            self.voter = restored.map_err(|error| damaged("vote", error))?;
-            self.proposer.on_round(self.voter.promised().round);
+            let restored = TopologyAcceptor::restore(self.config.sabotage, bytes);
+            self.acceptor = restored.map_err(|error| damaged("vote", error))?;
+            self.proposer.on_round(self.acceptor.promised().round);
         }
         if let Some(bytes) = slot(SLOT_TOPOLOGY) {
             let mut r = Reader::new(bytes);
@@ -361,7 +363,7 @@ impl Control {
             self.prober.on_stall(now);
         }
         if was_set {
-            for member in self.ledger.members() {
+            for member in self.suspicions.members() {
                 self.folder.ask(now, member, &mut self.out);
             }
         }
@@ -398,7 +400,7 @@ impl Control {
             Input::AcceptLoss => {
                 self.accept_loss(now);
                 // Voters whose folders were put back vote only once they have heard of it.
-                self.ledger.members().for_each(|member| self.out.say(member, Word::AcceptLoss));
+                self.suspicions.members().for_each(|member| self.out.say(member, Word::AcceptLoss));
             }
             Input::Forked { partition, since } => self.on_forked(now, partition, since),
             Input::Written => self.folder.on_written(),
@@ -442,7 +444,7 @@ impl Control {
         if current.topology.member(current.me).is_none_or(|member| member.store != self.config.store) {
             return Err("a member of its own topology");
         }
-        if self.ledger.members().any(|id| id == current.me || current.topology.member(id).is_none()) {
+        if self.suspicions.members().any(|id| id == current.me || current.topology.member(id).is_none()) {
             return Err("a ledger about the other members");
         }
         if self.learned.as_ref().is_some_and(|learned| learned.topology.epoch <= current.topology.epoch) {
@@ -541,11 +543,11 @@ impl Control {
         }
     }
     fn on_persisted(&mut self, now: Micros, ticket: u64) {
-        self.keeper.on_persisted(ticket);
-        self.voter.release(&self.keeper, &mut self.out);
-        self.folder.on_persisted(now, &self.keeper, &mut self.out);
-        let durable = self.keeper.durable(SLOT_TOPOLOGY);
-        if let Some(learned) = self.learned.take_if(|learned| learned.version <= durable) {
+        self.durable.on_persisted(ticket);
+        self.acceptor.release(&self.durable, &mut self.out);
+        self.folder.on_persisted(now, &self.durable, &mut self.out);
+        let stored = self.durable.durable_version(SLOT_TOPOLOGY);
+        if let Some(learned) = self.learned.take_if(|learned| learned.version <= stored) {
             self.note_called_off(&learned.topology);
             self.adopt(now, learned);
             self.announce();
@@ -558,10 +560,10 @@ impl Control {
         }
         if self.current.is_some() {
             self.watch(now);
-            let is_down = |id| self.ledger.is_down(id);
+            let is_down = |id| self.suspicions.is_down(id);
             let is_silent =
-                |id| self.broken.contains_key(&id) || self.ledger.liveness_of(now, id) != Liveness::Up;
-            self.folder.tick(now, (is_silent, is_down), &mut self.keeper, &mut self.out);
+                |id| self.broken.contains_key(&id) || self.suspicions.liveness_of(now, id) != Liveness::Up;
+            self.folder.tick(now, (is_silent, is_down), &mut self.durable, &mut self.out);
             self.introduce_if_due(now);
             self.fetch(now);
             self.tell_reports(now);
@@ -583,8 +585,8 @@ impl Control {
             // An attempt may have ended by this node's own vote: the next one does not wait.
             self.consider(now);
         }
-        while let Some(wanted) = self.keeper.poll(now) {
-            let keeper::Wanted { ticket, slot, bytes } = wanted;
+        while let Some(wanted) = self.durable.poll(now) {
+            let durable_state::Wanted { ticket, slot, bytes } = wanted;
             self.out.outputs.push_back(Output::Persist { ticket, slot, bytes });
         }
         self.due = self.next_due();
@@ -611,8 +613,8 @@ impl Control {
             incarnation: self.incarnation,
             epoch: current.topology.epoch,
             hash: current.ancestry.hash,
-            news: self.ledger.news(NEWS_COUNT_MAX),
-            suspicions: self.ledger.suspicions(now, to),
+            news: self.suspicions.news(NEWS_COUNT_MAX),
+            suspicions: self.suspicions.gossip_for(now, to),
         })
     }
     fn write_to(&mut self, address: String, message: ControlMessage) {
@@ -645,7 +647,7 @@ impl Control {
     /// Makes a new view if anything in it has changed.
     fn publish(&mut self, now: Micros) {
         let Some(current) = &self.current else { return };
-        let liveness: Vec<(MemberId, Liveness)> = self.ledger.doubted(now).collect();
+        let liveness: Vec<(MemberId, Liveness)> = self.suspicions.doubted(now).collect();
         let forked = current.topology.members.iter().filter(|it| self.conflicts.is_forked(it.store));
         let mut unchecked: Vec<MemberId> = self.folder.awaited().chain(forked.map(|it| it.id)).collect();
         unchecked.order();
@@ -686,7 +688,7 @@ impl Control {
             misled,
             emptied: self.admission.emptied(now, &current.topology),
             unreached: self.admission.unreached(now),
-            behind: self.ledger.before(self.arrivals.overdue),
+            behind: self.suspicions.before(self.arrivals.overdue),
             comparison: self.away.comparison(),
         };
         let now = Now { mono: now, wall: self.wall };
@@ -713,10 +715,10 @@ impl Control {
         if self.refused.is_some() {
             return None;
         }
-        let mut due: Vec<Micros> = [self.join_at, self.keeper.wake_at()].into_iter().flatten().collect();
+        let mut due: Vec<Micros> = [self.join_at, self.durable.wake_at()].into_iter().flatten().collect();
         if let Some(current) = &self.current {
             due.push(self.prober.wake_at());
-            due.extend(self.ledger.wake_at());
+            due.extend(self.suspicions.wake_at());
             due.extend(self.folder.wake_at());
             due.extend(self.introductions_due());
             due.extend(self.fetcher.wake_at(self.newest_epoch(current)));

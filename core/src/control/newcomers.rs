@@ -51,7 +51,8 @@ impl Control {
         // A lone member finds no second reporter if all its newcomers die.
         let is_alone = topology.members.len() == extension.newcomers.len() + 1;
         let is_down = |id: &MemberId| {
-            self.ledger.is_down(*id) || (is_alone && self.ledger.liveness_of(now, *id) != Liveness::Up)
+            self.suspicions.is_down(*id)
+                || (is_alone && self.suspicions.liveness_of(now, *id) != Liveness::Up)
         };
         let mut down: Vec<MemberId> = extension.newcomers.iter().copied().filter(is_down).collect();
         let since = &mut self.joins.down_since;

@@ -1,10 +1,10 @@
 //! The failure detector: probes members directly first, then through others.
 //!
 //! Source: SWIM (DSN 2002), §3.1 and §4.3; Lifeguard (arXiv 1707.00788), §IV: nacks and the local health score. Differs:
-//! a failed probe is only this member's own report; see [`super::ledger`] for what it takes to go Down.
+//! a failed probe is only this member's own report; see [`super::suspicions`] for what it takes to go Down.
 
-use super::ledger::Ledger;
 use super::outbox::Outbox;
+use super::suspicions::Suspicions;
 use crate::base::VecMap;
 use crate::base::{MemberId, Micros, Random};
 use crate::message::Word;
@@ -102,22 +102,22 @@ impl Prober {
     }
     /// True once when it is time for a review: members with a broken link or a wrong clock are probed out of turn. In a large
     /// cluster the rounds would take a minute to show that they are well again.
-    pub fn take_review(&mut self, now: Micros, ledger: &Ledger) -> bool {
+    pub fn take_review(&mut self, now: Micros, suspicions: &Suspicions) -> bool {
         if now < self.next_review {
             return false;
         }
         self.next_review = now + REVIEW_EVERY;
-        ledger.members().count() > UNREVIEWED_COUNT_MAX
+        suspicions.members().count() > UNREVIEWED_COUNT_MAX
     }
     /// Begins to probe `target`, unless that is under way.
-    pub fn start(&mut self, now: Micros, target: MemberId, ledger: &Ledger, out: &mut Outbox) {
+    pub fn start(&mut self, now: Micros, target: MemberId, suspicions: &Suspicions, out: &mut Outbox) {
         if self.probes.contains_key(&target) {
             return;
         }
         let wait = self.stretched(STAGE);
         let probe = Probe {
             nonce: self.random.next_u64(),
-            incarnation: ledger.incarnation_of(target),
+            incarnation: suspicions.incarnation_of(target),
             started: now,
             resend_at: Some(now + Micros(wait.0 / 2)),
             deadline: now + wait,
@@ -125,7 +125,7 @@ impl Prober {
             silent: Vec::new(),
             helper_count: 0,
         };
-        probe.send(now, target, ledger, out);
+        probe.send(now, target, suspicions, out);
         self.probes.insert(target, probe);
     }
     /// Somebody asks to have `target` probed.
@@ -134,7 +134,7 @@ impl Prober {
         now: Micros,
         (asker, asker_nonce): (MemberId, u64),
         target: MemberId,
-        ledger: &Ledger,
+        suspicions: &Suspicions,
         out: &mut Outbox,
     ) {
         let is_known = self.errands.iter().any(|e| e.asker == asker && e.asker_nonce == asker_nonce);
@@ -144,7 +144,7 @@ impl Prober {
         let nonce = self.random.next_u64();
         let (resend_at, deadline) = (Some(now + Micros(ERRAND.0 / 3)), now + ERRAND);
         self.errands.push(Errand { nonce, asker, asker_nonce, target, resend_at, deadline });
-        out.say(target, probe_word(now, nonce, target, ledger));
+        out.say(target, probe_word(now, nonce, target, suspicions));
     }
     /// When the probe that `from` answers now had started, if it is one of this node's own.
     pub fn started_at(&self, from: MemberId, nonce: u64) -> Option<Micros> {
@@ -178,15 +178,15 @@ impl Prober {
         self.probes.remove(&target);
     }
     /// Follows the members.
-    pub fn follow(&mut self, ledger: &Ledger) {
-        let is_member = |id: &MemberId| ledger.members().any(|member| member == *id);
+    pub fn follow(&mut self, suspicions: &Suspicions) {
+        let is_member = |id: &MemberId| suspicions.members().any(|member| member == *id);
         self.probes.retain(|id, _| is_member(id));
         self.order.retain(is_member);
         self.errands.retain(|errand| is_member(&errand.target) && is_member(&errand.asker));
     }
     /// What is due; returns members whose direct and indirect probes failed, with the incarnation that was probed.
-    pub fn tick(&mut self, now: Micros, ledger: &Ledger, out: &mut Outbox) -> Vec<(MemberId, u64)> {
-        self.run_errands(now, ledger, out);
+    pub fn tick(&mut self, now: Micros, suspicions: &Suspicions, out: &mut Outbox) -> Vec<(MemberId, u64)> {
+        self.run_errands(now, suspicions, out);
         let mut failed = Vec::new();
         let due: Vec<MemberId> =
             self.probes.iter().filter(|(_, p)| p.due() <= now).map(|(target, _)| *target).collect();
@@ -195,11 +195,11 @@ impl Prober {
             let Some(probe) = self.probes.get_mut(&target) else { continue };
             if probe.deadline > now {
                 probe.resend_at = None;
-                probe.send(now, target, ledger, out);
+                probe.send(now, target, suspicions, out);
                 continue;
             }
             let mut helpers: Vec<MemberId> =
-                ledger.members().filter(|id| *id != target && !ledger.is_down(*id)).collect();
+                suspicions.members().filter(|id| *id != target && !suspicions.is_down(*id)).collect();
             // Without helpers this stage only repeats the direct probe, so two nodes wait as long as three.
             if !probe.is_indirect {
                 self.random.shuffle(&mut helpers);
@@ -218,7 +218,7 @@ impl Prober {
             if probe.helper_count > 0 && probe.silent.len() == probe.helper_count {
                 self.health = (self.health + 1).min(HEALTH_MAX);
             }
-            if probe.incarnation == ledger.incarnation_of(target) {
+            if probe.incarnation == suspicions.incarnation_of(target) {
                 failed.push((target, probe.incarnation));
             }
             self.probes.remove(&target);
@@ -226,23 +226,23 @@ impl Prober {
         if self.next_round <= now {
             self.next_round = now + ROUND;
             if self.order.is_empty() {
-                self.order = ledger.members().collect();
+                self.order = suspicions.members().collect();
                 self.random.shuffle(&mut self.order);
             }
             if let Some(target) = self.order.pop() {
-                self.start(now, target, ledger, out);
+                self.start(now, target, suspicions, out);
             }
         }
         failed
     }
-    fn run_errands(&mut self, now: Micros, ledger: &Ledger, out: &mut Outbox) {
+    fn run_errands(&mut self, now: Micros, suspicions: &Suspicions, out: &mut Outbox) {
         for errand in &mut self.errands {
             if errand.deadline <= now {
                 let word = Word::ProbedFor { nonce: errand.asker_nonce, target: errand.target, alive: false };
                 out.say(errand.asker, word);
             } else if errand.resend_at.is_some_and(|at| at <= now) {
                 errand.resend_at = None;
-                out.say(errand.target, probe_word(now, errand.nonce, errand.target, ledger));
+                out.say(errand.target, probe_word(now, errand.nonce, errand.target, suspicions));
             }
         }
         self.errands.retain(|errand| errand.deadline > now);
@@ -259,16 +259,16 @@ impl Probe {
     fn due(&self) -> Micros {
         self.resend_at.unwrap_or(self.deadline).min(self.deadline)
     }
-    fn send(&self, now: Micros, target: MemberId, ledger: &Ledger, out: &mut Outbox) {
-        out.say(target, probe_word(now, self.nonce, target, ledger));
+    fn send(&self, now: Micros, target: MemberId, suspicions: &Suspicions, out: &mut Outbox) {
+        out.say(target, probe_word(now, self.nonce, target, suspicions));
     }
 }
 
 /// A probe tells the probed what is thought of it, so that it can refute.
-fn probe_word(now: Micros, nonce: u64, target: MemberId, ledger: &Ledger) -> Word {
+fn probe_word(now: Micros, nonce: u64, target: MemberId, suspicions: &Suspicions) -> Word {
     Word::Probe {
         nonce,
-        incarnation: ledger.incarnation_of(target),
-        suspected: ledger.liveness_of(now, target) != crate::ring::Liveness::Up,
+        incarnation: suspicions.incarnation_of(target),
+        suspected: suspicions.liveness_of(now, target) != crate::ring::Liveness::Up,
     }
 }

@@ -4,7 +4,7 @@
 //! restore does not know that member's name and addresses. Each start fills them in, until the next topology is decided.
 
 use super::decision::encoded;
-use super::keeper::SLOT_TOPOLOGY;
+use super::durable_state::SLOT_TOPOLOGY;
 use super::{Config, Control};
 use crate::base::{Epoch, Kept, MemberId, Reader};
 use crate::message::Protocols;

@@ -1,6 +1,6 @@
 //! The control plane as status pages show it: members and their liveness, epoch, voters, and partitions on the move.
 
-use super::ledger::Suspected;
+use super::suspicions::Suspected;
 use crate::base::{Epoch, MemberId};
 use crate::ring::Liveness;
 use alloc::{string::String, vec::Vec};
@@ -92,19 +92,19 @@ impl super::Control {
                 listen: member.listen.clone(),
                 admin: member.admin.clone(),
                 peer: member.peer.clone(),
-                liveness: self.ledger.liveness_of(self.now, id),
+                liveness: self.suspicions.liveness_of(self.now, id),
                 is_unreachable: self.broken.contains_key(&id),
                 refilling: member.refilling,
                 joining: partition_count == 0 && !member.leaving,
-                incarnation: if is_me { self.incarnation } else { self.ledger.incarnation_of(id) },
+                incarnation: if is_me { self.incarnation } else { self.suspicions.incarnation_of(id) },
                 epoch: match topology {
                     Some(topology) if is_me => topology.epoch,
-                    _ => self.ledger.epoch_of(id),
+                    _ => self.suspicions.epoch_of(id),
                 },
-                heard_ms_ago: self.ledger.heard_at(id).map(|at| self.now.since(at).as_millis()),
+                heard_ms_ago: self.suspicions.heard_at(id).map(|at| self.now.since(at).as_millis()),
                 clock_ahead_ms: if is_me { Some(0) } else { self.clocks.ahead_ms(id) },
-                suspected_by: self.ledger.lines(self.now, id),
-                down_by: self.ledger.down_by(id).to_vec(),
+                suspected_by: self.suspicions.lines(self.now, id),
+                down_by: self.suspicions.down_by(id).to_vec(),
                 partition_count,
             }
         };

@@ -3,7 +3,7 @@
 use super::leaving::{REMOVE, leave};
 use super::world::{Rates, Stop, World};
 use crate::base::{Micros, Reader};
-use crate::control::keeper::SLOT_TOPOLOGY;
+use crate::control::durable_state::SLOT_TOPOLOGY;
 use crate::control::{Control, Leave, Notice};
 use crate::ring::Topology;
 use alloc::vec::Vec;

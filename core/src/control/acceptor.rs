@@ -3,7 +3,7 @@
 //! Each epoch in force has a register of its own, which holds the topology that follows. This node is one of its voters,
 //! if it is a voter at all. It sends an answer only when the state behind the answer is durable.
 
-use super::keeper::{Keeper, SLOT_ACCEPTOR};
+use super::durable_state::{DurableState, SLOT_ACCEPTOR};
 use super::outbox::Outbox;
 use crate::base::trace::{Kind, split};
 use crate::base::{Bug, DecodeError, Epoch, MemberId, Micros, Reader, Sabotage, Writer};
@@ -14,7 +14,7 @@ use bytes::Bytes;
 
 /// What this node has promised and accepted, and the answers that wait for the disk.
 #[derive(Debug, Clone)]
-pub(super) struct Voter {
+pub(super) struct TopologyAcceptor {
     sabotage: Sabotage,
     /// The epoch in force whose voters decide the next one. What was said about older ones is over.
     epoch: Epoch,
@@ -32,14 +32,14 @@ struct Waiting {
     word: Word,
 }
 
-impl Voter {
+impl TopologyAcceptor {
     /// A voter that never promised anything.
-    pub fn new(sabotage: Sabotage) -> Voter {
+    pub fn new(sabotage: Sabotage) -> TopologyAcceptor {
         let acceptor = Acceptor::new(Ballot::default(), None);
-        Voter { sabotage, epoch: Epoch(0), acceptor, accepted_at: None, waiting: Vec::new() }
+        TopologyAcceptor { sabotage, epoch: Epoch(0), acceptor, accepted_at: None, waiting: Vec::new() }
     }
     /// The voter that an earlier life kept.
-    pub fn restore(sabotage: Sabotage, bytes: &[u8]) -> Result<Voter, DecodeError> {
+    pub fn restore(sabotage: Sabotage, bytes: &[u8]) -> Result<TopologyAcceptor, DecodeError> {
         let mut r = Reader::new(bytes);
         if r.u8()? != 1 {
             return Err(r.error("an acceptor of version 1"));
@@ -56,7 +56,7 @@ impl Voter {
         r.finish()?;
         let accepted_at = accepted.is_some().then_some(Micros(0));
         let acceptor = Acceptor::new(promised, accepted);
-        Ok(Voter { epoch, acceptor, accepted_at, ..Voter::new(sabotage) })
+        Ok(TopologyAcceptor { epoch, acceptor, accepted_at, ..TopologyAcceptor::new(sabotage) })
     }
     fn encode(&self) -> Bytes {
         let mut bytes = Vec::new();
@@ -74,7 +74,7 @@ impl Voter {
     /// A newer epoch is in force: its voters decide, and nothing is promised yet.
     pub fn follow(&mut self, epoch: Epoch) {
         if epoch > self.epoch {
-            *self = Voter { epoch, ..Voter::new(self.sabotage) };
+            *self = TopologyAcceptor { epoch, ..TopologyAcceptor::new(self.sabotage) };
         }
     }
     pub fn promised(&self) -> Ballot {
@@ -94,14 +94,14 @@ impl Voter {
         now: Micros,
         from: MemberId,
         ballot: Ballot,
-        keeper: &mut Keeper,
+        durable: &mut DurableState,
         out: &mut Outbox,
     ) {
         let reply = self.acceptor.on_prepare(ballot);
         if reply.needs == Needs::Write {
             self.event(now, Kind::Promised, ballot, out);
         }
-        self.answer(from, reply, keeper, out);
+        self.answer(from, reply, durable, out);
     }
     /// `from` asks to accept a value, which the caller has found valid.
     pub fn on_accept(
@@ -109,7 +109,7 @@ impl Voter {
         now: Micros,
         from: MemberId,
         proposal: Proposal<Bytes>,
-        keeper: &mut Keeper,
+        durable: &mut DurableState,
         out: &mut Outbox,
     ) {
         let ballot = proposal.ballot;
@@ -118,29 +118,29 @@ impl Voter {
             self.accepted_at = Some(now);
             self.event(now, Kind::Accepted, ballot, out);
         }
-        self.answer(from, reply, keeper, out);
+        self.answer(from, reply, durable, out);
     }
     fn event(&self, now: Micros, kind: Kind, ballot: Ballot, out: &mut Outbox) {
         let ([e0, e1], [b0, b1]) = (split(self.epoch.0), split(ballot.word()));
         out.event(now, kind, &[e0, e1, b0, b1]);
     }
-    fn answer(&mut self, to: MemberId, reply: Reply<Bytes>, keeper: &mut Keeper, out: &mut Outbox) {
+    fn answer(&mut self, to: MemberId, reply: Reply<Bytes>, durable: &mut DurableState, out: &mut Outbox) {
         let word = worded(self.epoch, reply.answer);
         let version = match reply.needs {
             Needs::Nothing => return out.say(to, word),
             _ if self.sabotage.is(Bug::PromiseNotSynced) => return out.say(to, word),
-            Needs::Sync => keeper.wanted(SLOT_ACCEPTOR),
-            Needs::Write => keeper.keep(SLOT_ACCEPTOR, self.encode()),
+            Needs::Sync => durable.wanted(SLOT_ACCEPTOR),
+            Needs::Write => durable.keep(SLOT_ACCEPTOR, self.encode()),
         };
         self.waiting.retain(|waiting| waiting.to != to);
         self.waiting.push(Waiting { version, to, word });
-        self.release(keeper, out);
+        self.release(durable, out);
     }
     /// Lets go of answers whose state is durable.
-    pub fn release(&mut self, keeper: &Keeper, out: &mut Outbox) {
-        let durable = keeper.durable(SLOT_ACCEPTOR);
+    pub fn release(&mut self, durable: &DurableState, out: &mut Outbox) {
+        let stored = durable.durable_version(SLOT_ACCEPTOR);
         self.waiting.retain(|waiting| {
-            let is_ready = waiting.version <= durable;
+            let is_ready = waiting.version <= stored;
             if is_ready {
                 out.say(waiting.to, waiting.word.clone());
             }

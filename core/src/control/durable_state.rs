@@ -26,7 +26,7 @@ const ASKED_COUNT_MAX: usize = 8;
 /// Hands out what must not be forgotten and knows what is durable: one at a time for each slot, so that a disk slower
 /// than its questions is asked for the latest only.
 #[derive(Debug, Clone)]
-pub(super) struct Keeper {
+pub(super) struct DurableState {
     next_ticket: u64,
     slots: [Slot; KEPT_SLOT_COUNT as usize],
 }
@@ -50,11 +50,11 @@ pub(super) struct Wanted {
     pub bytes: Bytes,
 }
 
-impl Keeper {
-    pub fn new() -> Keeper {
-        Keeper { next_ticket: 1, slots: Default::default() }
+impl DurableState {
+    pub fn new() -> DurableState {
+        DurableState { next_ticket: 1, slots: Default::default() }
     }
-    /// Wants `bytes` kept in `slot`; the version returned is durable once [`Keeper::durable`] has reached it.
+    /// Wants `bytes` kept in `slot`; the version returned is durable once [`DurableState::durable_version`] has reached it.
     pub fn keep(&mut self, slot: u8, bytes: Bytes) -> u64 {
         let slot = &mut self.slots[usize::from(slot)];
         slot.latest = bytes;
@@ -66,7 +66,7 @@ impl Keeper {
         self.slots[usize::from(slot)].wanted
     }
     /// The latest version of `slot` known to be durable.
-    pub fn durable(&self, slot: u8) -> u64 {
+    pub fn durable_version(&self, slot: u8) -> u64 {
         self.slots[usize::from(slot)].durable
     }
     /// A ticket was confirmed; unknown ones are ignored.
@@ -124,30 +124,33 @@ mod tests {
 
     #[test]
     fn a_slot_is_asked_for_one_thing_at_a_time_and_the_latest_wins() {
-        let mut keeper = Keeper::new();
-        let first = keeper.keep(1, bytes("a"));
-        let asked = keeper.poll(Micros(0)).unwrap();
+        let mut durable = DurableState::new();
+        let first = durable.keep(1, bytes("a"));
+        let asked = durable.poll(Micros(0)).unwrap();
         assert_eq!((asked.slot, asked.bytes), (1, bytes("a")));
-        keeper.keep(1, bytes("b"));
-        let third = keeper.keep(1, bytes("c"));
-        assert_eq!(keeper.poll(Micros(0)), None);
-        keeper.on_persisted(asked.ticket);
-        assert_eq!(keeper.durable(1), first);
-        let asked = keeper.poll(Micros(0)).unwrap();
+        durable.keep(1, bytes("b"));
+        let third = durable.keep(1, bytes("c"));
+        assert_eq!(durable.poll(Micros(0)), None);
+        durable.on_persisted(asked.ticket);
+        assert_eq!(durable.durable_version(1), first);
+        let asked = durable.poll(Micros(0)).unwrap();
         assert_eq!(asked.bytes, bytes("c"));
-        keeper.on_persisted(asked.ticket);
-        keeper.on_persisted(asked.ticket);
-        assert_eq!((keeper.durable(1), keeper.poll(Micros(0)), keeper.wake_at()), (third, None, None));
+        durable.on_persisted(asked.ticket);
+        durable.on_persisted(asked.ticket);
+        assert_eq!(
+            (durable.durable_version(1), durable.poll(Micros(0)), durable.wake_at()),
+            (third, None, None)
+        );
     }
 
     #[test]
     fn what_is_not_confirmed_is_handed_out_again() {
-        let mut keeper = Keeper::new();
-        let version = keeper.keep(0, bytes("a"));
-        let first = keeper.poll(Micros(0)).unwrap();
-        let again = keeper.poll(keeper.wake_at().unwrap()).unwrap();
+        let mut durable = DurableState::new();
+        let version = durable.keep(0, bytes("a"));
+        let first = durable.poll(Micros(0)).unwrap();
+        let again = durable.poll(durable.wake_at().unwrap()).unwrap();
         assert_ne!(first.ticket, again.ticket);
-        keeper.on_persisted(first.ticket);
-        assert_eq!((keeper.durable(0), keeper.wake_at()), (version, None));
+        durable.on_persisted(first.ticket);
+        assert_eq!((durable.durable_version(0), durable.wake_at()), (version, None));
     }
 }

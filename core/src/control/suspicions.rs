@@ -1,4 +1,4 @@
-//! The ledger of suspicions: which member could not reach which other one. It also has each member's latest incarnation
+//! The table of suspicions: which member could not reach which other one. It also has each member's latest incarnation
 //! and epoch.
 //!
 //! A report is (target, incarnation, reporter) and means that the reporter's own probes of the target failed. Reports
@@ -19,13 +19,13 @@ pub const REPORTERS_NEEDED: usize = 2;
 
 /// What is known of the other members.
 #[derive(Debug, Clone)]
-pub(super) struct Ledger {
+pub(super) struct Suspicions {
     sabotage: Sabotage,
     me: MemberId,
     entries: VecMap<MemberId, Entry>,
-    /// Where the next turn of [`Ledger::news`] begins.
+    /// Where the next turn of [`Suspicions::news`] begins.
     cursor: MemberId,
-    /// The same for [`Ledger::suspicions`].
+    /// The same for [`Suspicions::gossip_for`].
     suspicion_cursor: MemberId,
 }
 
@@ -58,7 +58,7 @@ pub(super) enum Change {
     CameUp { target: MemberId, incarnation: u64 },
 }
 
-/// One line of the ledger.
+/// One report about a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 pub struct Suspected {
     /// Whose probes failed.
@@ -69,9 +69,9 @@ pub struct Suspected {
     pub age_ms: u64,
 }
 
-impl Ledger {
-    pub fn new(sabotage: Sabotage) -> Ledger {
-        Ledger {
+impl Suspicions {
+    pub fn new(sabotage: Sabotage) -> Suspicions {
+        Suspicions {
             sabotage,
             me: MemberId(u16::MAX),
             entries: VecMap::new(),
@@ -213,7 +213,7 @@ impl Ledger {
     ///
     /// If not all fit, the suspected members take turns, each with just enough reports to go Down. Otherwise the many reports about
     /// a few dead members would keep out those about all others.
-    pub fn suspicions(&mut self, now: Micros, first: MemberId) -> Vec<Suspicion> {
+    pub fn gossip_for(&mut self, now: Micros, first: MemberId) -> Vec<Suspicion> {
         let count: usize = self.entries.values().map(|entry| entry.reports.len()).sum();
         let is_crowded = count > SUSPICION_COUNT_MAX;
         let from = if is_crowded { self.suspicion_cursor } else { MemberId(0) };
@@ -315,19 +315,19 @@ mod tests {
     #[test]
     fn a_member_with_another_disk_was_never_down() {
         let mut topology = (*fixture::view(4, 3).topology).clone();
-        let mut ledger = Ledger::new(Sabotage::NONE);
-        ledger.follow(&topology, MemberId(0));
+        let mut suspicions = Suspicions::new(Sabotage::NONE);
+        suspicions.follow(&topology, MemberId(0));
         let (down, time) = (MemberId(1), Micros::from_secs);
         for reporter in [MemberId(2), MemberId(3)] {
-            ledger.on_report(down, 0, reporter, time(1));
+            suspicions.on_report(down, 0, reporter, time(1));
         }
-        assert_eq!(ledger.judge(time(1)).len(), 1);
+        assert_eq!(suspicions.judge(time(1)).len(), 1);
         assert_eq!(
-            (ledger.down_for(time(5), time(5)), ledger.down_for(time(6), time(5))),
+            (suspicions.down_for(time(5), time(5)), suspicions.down_for(time(6), time(5))),
             (vec![], vec![down])
         );
         topology.members[1].store += 1;
-        ledger.follow(&topology, MemberId(0));
-        assert_eq!(ledger.down_for(time(9), time(5)), []);
+        suspicions.follow(&topology, MemberId(0));
+        assert_eq!(suspicions.down_for(time(9), time(5)), []);
     }
 }
