@@ -4,7 +4,7 @@
 //! Only an operator can correct a clock, so a notice names the member. Two clocks alone cannot tell which of them is
 //! wrong. Shards get the readings relative to the monotonic clock, so that they notice a jump of their own clock at once.
 
-use super::Notice;
+use super::output::Notice;
 use crate::base::{MemberId, Micros, Now, VecMap, VecSet};
 use crate::ring::wall_offset_ms;
 use crate::version::SKEW_MS_MAX;

@@ -2,6 +2,7 @@
 //! cluster yet.
 
 use crate::base::{Epoch, KeyspaceId, Sabotage};
+use crate::message::JoinRequest;
 use crate::ring::{Durability, Extension, Keyspace, Member, Mode, PartitionState, Settings, Topology};
 use crate::version::Resolve;
 use alloc::{string::String, vec, vec::Vec};
@@ -102,4 +103,18 @@ pub struct Config {
     pub sabotage: Sabotage,
     /// Whether anybody listens to events.
     pub trace: bool,
+}
+
+impl Config {
+    /// Describes this node as it asks to join.
+    pub(super) fn join_request(&self) -> JoinRequest {
+        JoinRequest {
+            name: self.name.clone(),
+            store: self.store,
+            listen: self.listen.clone(),
+            admin: self.admin.clone(),
+            peer: self.peer.clone(),
+            put_back: None,
+        }
+    }
 }

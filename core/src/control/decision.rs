@@ -1,58 +1,73 @@
-//! Brings a new topology into force: notices that there is something to decide, proposes, votes, and passes the
-//! decision on.
+//! Brings a new topology into force: notices that there is something to decide, proposes, votes, and passes
+//! the decision on.
 //!
-//! This file connects the parts. `admission` says who may join, `evolution` computes the next topology, `schedule` says
-//! when to propose it, and a register of the members decides it, with `acceptor` as this node's vote. A decided topology is
-//! in force here once it is durable.
+//! This file connects the parts, and also lets nodes that disagree about the topology compare theirs.
+//! `admission` says who may join, `evolution` computes the next topology, `schedule` says when to propose it,
+//! and a register of the members decides it, with `acceptor` as this node's vote. A decided topology is in
+//! force here once it is durable.
 
 use super::acceptor::TopologyAcceptor;
 use super::away::Candidate;
+use super::decided::{Current, Learned, ancestry, decoded, encoded, hash_of, number_in};
 use super::durable_state::{SLOT_FORMER_TOPOLOGY, SLOT_TOPOLOGY};
 use super::evolution::{self, Requests};
+use super::founding::is_succeeded_by;
 use super::inheritance::Inheritance;
-use super::outbox::Outbox;
+use super::newcomers::explain_call_off;
+use super::proposer::ask;
 use super::reports::{Reports, Subject, holds};
 use super::schedule::Schedule;
-use super::{Control, Current, Departure, Learned, Leave, Notice, admission};
+use super::{Control, Departure, Leave, Notice, Start, admission, introductions};
 use crate::base::trace::{Kind, split};
-use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId, Reader};
-use crate::message::{Ballot, ControlMessage, Header, JoinRequest, Word};
+use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
+use crate::message::{Ballot, ControlMessage, Expected, Header, Introduction, JoinRequest, Trust, Word};
 use crate::quorum::Electorate;
-use crate::register::{Answer, Proposal, Question, Step};
+use crate::register::{Answer, Proposal, Step};
 use crate::ring::{
-    Ancestry, ConflictKind, Extension, Folder, Member, PartitionState, Report, Topology, fence,
+    Conflict, ConflictKind, Extension, Folder, Member, PartitionState, Report, Topology, fence,
 };
-use alloc::{format, string::String, sync::Arc, vec::Vec};
+use alloc::{boxed::Box, format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
-/// From the start of an attempt to the next look at what there is to do.
+/// The time between two requests to join.
+const JOIN_AGAIN: Micros = Micros::from_millis(250);
+/// The time from the start of an attempt to the next look at what there is to do.
 const LOOK_AFTER_ATTEMPT: Micros = Micros::from_millis(300);
 /// A member that is to be replaced and is Down is waited for so long, before it is replaced without its data.
 const GIVEN_UP_AFTER: Micros = Micros::from_secs(5);
-/// Between two mentions of a move.
+/// The time between two requests to note a new address.
 const MOVE_AGAIN: Micros = Micros::from_millis(250);
 
 impl Control {
-    /// This node's number in a topology, or why it has none.
-    pub(super) fn number_in(&self, topology: &Topology) -> Result<MemberId, String> {
-        let name = &self.config.name;
-        match topology.member_named(name) {
-            None => Err(format!(
-                "{name} has left this cluster: to take part again, move its folder aside, and start it with an empty data folder and --join"
-            )),
-            Some(member) if member.store != self.config.store => Err(format!(
-                "another data dir has taken over the name {name}, at {}: this one is not part of the cluster any more; move it aside, and start with that one or an empty one",
-                member.peer
-            )),
-            Some(member) if member.is_given_up() => Err(format!(
-                "{name} was removed from this cluster, and others take its place: to take part again, move its folder aside, and start it with an \
-                 empty data folder and --join"
-            )),
-            Some(member) => Ok(member.id),
+    // --- joining ---
+
+    pub(super) fn ask_to_join(&mut self, now: Micros) {
+        if !self.ask_seed() {
+            return;
         }
+        self.join_at = Some(now + JOIN_AGAIN + Micros(self.random.below(JOIN_AGAIN.0 / 2)));
     }
 
-    // --- joining ---
+    /// Introduces this node to the one that it was told to join, if there is one.
+    fn ask_seed(&mut self) -> bool {
+        let Start::Join { seed } = &self.config.start else { return false };
+        if !seed.is_empty() {
+            self.ask_at(seed.clone());
+        }
+        true
+    }
+
+    /// Asks the node at that address to admit this one. A member asks as one: it must not be let in as a new
+    /// node.
+    fn ask_at(&mut self, address: String) {
+        let request = self.config.join_request();
+        let own = self.current.as_ref().map(|current| current.me);
+        let message = match own.and_then(|me| self.header(self.now, me)) {
+            None => ControlMessage::Join(request),
+            Some(header) => ControlMessage::Said { header, word: Word::Joining(request) },
+        };
+        self.write_to(address, message);
+    }
 
     pub(super) fn on_join(&mut self, now: Micros, request: JoinRequest, is_direct: bool) {
         let Some(current) = &self.current else { return };
@@ -70,8 +85,7 @@ impl Control {
         if request.put_back.is_some() && current.topology.member_named(&request.name).is_none() {
             return self.welcome(address); // Its member has left meanwhile.
         }
-        let suspicions = &self.suspicions;
-        let is_down = |id| suspicions.is_down(id);
+        let is_down = |id| self.detector.is_down(id);
         let vote = match self.acceptor.accepted_value() {
             None => admission::Vote::Open,
             Some(_) => admission::Vote::Given,
@@ -98,17 +112,20 @@ impl Control {
             }
         }
     }
+
     /// Sends the current topology to that address.
     pub(super) fn welcome(&mut self, address: String) {
         let Some(current) = &self.current else { return };
         let message = ControlMessage::Welcome { bytes: current.bytes.clone() };
         self.write_to(address, message);
     }
+
     /// Whether a store is that of a member that has left.
     pub(super) fn has_left(&self, store: u64) -> bool {
         let former = self.current.iter().flat_map(|current| &current.topology.former);
         former.into_iter().any(|former| former.store == store)
     }
+
     /// Calls a node that waits at its address, and tells the member whose turn it is to propose.
     fn pass_on(&mut self, request: JoinRequest, is_direct: bool) {
         self.call_back(self.now, &request);
@@ -117,11 +134,25 @@ impl Control {
             self.out.say(first, Word::Joining(request));
         }
     }
+
+    /// Asks for the name and the store behind the address of a node that waits to be admitted.
+    fn call_back(&mut self, now: Micros, request: &JoinRequest) {
+        let Some(call) = self.admission.call(now, request) else { return };
+        let JoinRequest { name, peer, .. } = request;
+        if call.is_newly_unreached {
+            self.out.notice(Notice::JoinerUnreached { name: name.clone(), peer: peer.clone() });
+        }
+        self.write_to(
+            peer.clone(),
+            ControlMessage::Who { nonce: call.nonce, reply_to: self.config.peer.clone() },
+        );
+    }
+
     pub(super) fn on_here(&mut self, nonce: u64, store: u64, peer: &str) {
         let Some(current) = &self.current else { return };
         self.admission.on_call_answered(self.now, nonce, store);
         if let Some((request, reason)) = self.admission.on_here(nonce, (store, peer), &current.topology) {
-            if request == self.request() {
+            if request == self.config.join_request() {
                 return self.refuse(reason);
             }
             let message = ControlMessage::Refused { store: request.store, reason };
@@ -135,18 +166,23 @@ impl Control {
     pub(super) fn is_me(&self, id: MemberId) -> bool {
         self.current.as_ref().is_some_and(|current| current.me == id)
     }
-    /// Members that answer and stay, lowest number first.
+
+    /// Returns the members that answer and are not leaving, lowest number first.
     fn first_live(&self) -> impl Iterator<Item = MemberId> + '_ {
         let members = self.current.iter().flat_map(|current| &current.topology.members);
-        members
-            .filter(|member| !member.leaving)
-            .map(|member| member.id)
-            .filter(|id| self.is_me(*id) || !(self.suspicions.is_down(*id) || self.broken.contains_key(id)))
+        members.filter(|member| !member.leaving).map(|member| member.id).filter(|id| {
+            self.is_me(*id) || !(self.detector.is_down(*id) || self.detector.is_unreachable(*id))
+        })
     }
+
     /// Looks at what there is to do, and proposes it when its time has come.
     pub(super) fn consider(&mut self, now: Micros) {
         self.watch_adoption();
-        self.watch_newcomers(now);
+        if let Some(current) = &self.current
+            && self.joins.watch(now, current, self.detector.suspicions())
+        {
+            self.schedule.look_again(now);
+        }
         if self.gate.is_closed() {
             let is_current = self.folder.state() == Folder::Current && self.conflict_verdict().is_none();
             if self.gate.review(now, is_current, |id| !self.folder.awaits(id)) {
@@ -160,24 +196,58 @@ impl Control {
             self.propose(now);
         }
     }
+
+    /// Looks again at what there is to decide once a member counts as behind.
+    fn watch_adoption(&mut self) {
+        let Some(epoch) = self.current.as_ref().map(|current| current.topology.epoch) else { return };
+        if self.arrivals.tick(self.now, epoch) && self.detector.members().any(|id| self.is_member_behind(id))
+        {
+            self.schedule.look_again(self.now);
+        }
+    }
+
+    /// Whether another member has failed to adopt a topology that has been in force here for a while.
+    fn is_member_behind(&self, member: MemberId) -> bool {
+        self.current.as_ref().is_some_and(|current| current.me != member)
+            && self.detector.suspicions().epoch_of(member) < self.arrivals.overdue()
+    }
+
+    /// The epoch that each member is known to have adopted; `None` for those that are Down or behind.
+    fn adopted(&self) -> Vec<(MemberId, Option<Epoch>)> {
+        let Some(current) = &self.current else { return Vec::new() };
+        let epoch = |id: MemberId| {
+            if id == current.me {
+                Some(current.topology.epoch)
+            } else if self.detector.is_down(id) || self.is_member_behind(id) {
+                None
+            } else {
+                Some(self.detector.suspicions().epoch_of(id))
+            }
+        };
+        current.topology.members.iter().map(|member| (member.id, epoch(member.id))).collect()
+    }
+
     /// Whether this node's own addresses are not those that the topology has.
     pub(super) fn has_moved(&self) -> bool {
         let own = self.current.as_ref().and_then(|current| current.topology.member(current.me));
-        own.is_some_and(|member| !self.request().describes(member))
+        own.is_some_and(|member| !self.config.join_request().describes(member))
     }
-    /// If so it asks for that to be changed, and others too, for they may not reach it where they look for it. All of them
-    /// ask the old address first, this node as well: its folder may be a copy.
+
+    /// Asks for this node's addresses to be changed if it has moved. It tells other members too, because they
+    /// may not reach it at its old address. Each of them calls the old address first, and so does this node,
+    /// because its folder may be a copy.
     fn mention_move(&mut self, now: Micros) {
         if !self.has_moved() {
             return;
         }
-        let request = self.request();
+        let request = self.config.join_request();
         self.on_join(now, request.clone(), false);
         let others: Vec<MemberId> = self.first_live().filter(|id| !self.is_me(*id)).take(2).collect();
         for other in others {
             self.out.say(other, Word::Joining(request.clone()));
         }
-        // Those that moved as well are looked for where they are now, and at the address that this node was given.
+        // Those that moved as well are looked for where they are now, and at the address that this node was
+        // given.
         self.ask_seed();
         let moved = self.current.iter().flat_map(|current| self.admission.moved(now, &current.topology));
         let moved: Vec<String> =
@@ -186,17 +256,7 @@ impl Control {
         // Requests end when they are not repeated.
         self.schedule.look_again_at(now + MOVE_AGAIN);
     }
-    /// This node as it introduces itself.
-    pub(super) fn request(&self) -> JoinRequest {
-        JoinRequest {
-            name: self.config.name.clone(),
-            store: self.config.store,
-            listen: self.config.listen.clone(),
-            admin: self.config.admin.clone(),
-            peer: self.config.peer.clone(),
-            put_back: None,
-        }
-    }
+
     /// An operator accepts the loss of data, if there is any to accept.
     pub(super) fn accept_loss(&mut self, now: Micros) {
         let is_at_risk = self.current.as_ref().is_some_and(|current| !current.extension.at_risk.is_empty());
@@ -205,6 +265,7 @@ impl Control {
             self.schedule.look_again(now);
         }
     }
+
     /// A shard has found a forked journal. It says so until the partition is at risk.
     pub(super) fn on_forked(&mut self, now: Micros, partition: PartitionId, since: Epoch) {
         let Some(Current { topology, extension, .. }) = &self.current else { return };
@@ -217,22 +278,24 @@ impl Control {
             self.schedule.look_again(now);
         }
     }
+
     /// Has the shards compare their data if a member could be marked away but for that.
     fn check_away(&mut self, departures: &[Departure]) {
         let Some(Current { topology, .. }) = &self.current else { return };
         let is_possible = |departure: &&Departure| {
             departure.how == Leave::Away
                 && !departure.is_under_way(topology)
-                && departure.obstacle(topology, |id| self.suspicions.is_down(id)).is_none()
+                && departure.obstacle(topology, |id| self.detector.is_down(id)).is_none()
         };
         let member = departures.iter().find(is_possible).map(|it| it.member);
         let candidate = |member| Candidate {
             member,
-            incarnation: self.suspicions.incarnation_of(member),
+            incarnation: self.detector.suspicions().incarnation_of(member),
             epoch: topology.epoch,
         };
         self.away.follow(member.map(candidate));
     }
+
     /// Gathers what is requested and known now.
     fn with_requests<T>(
         &mut self,
@@ -252,8 +315,8 @@ impl Control {
             keyspace_events: self.keyspace_events.requested(now).pop().map(|(_, classes)| classes),
             reports: &self.reports,
             adopted: &self.adopted(),
-            dead_newcomers: &self.joins.dead,
-            long_down: &self.suspicions.down_for(now, GIVEN_UP_AFTER),
+            dead_newcomers: self.joins.dead(),
+            long_down: &self.detector.suspicions().down_for(now, GIVEN_UP_AFTER),
             extension: &current.extension,
             redundant: self.away.redundant(),
             inheritance: self.inheritance.as_ref(),
@@ -266,13 +329,14 @@ impl Control {
         };
         Some(judge(&current.topology, &requests))
     }
+
     fn look(&mut self, now: Micros) {
         self.mention_move(now);
         if let Some((start, me)) = self.folder.put_back().zip(self.current.as_ref().map(|current| current.me))
         {
             let misled = self.folder.misled();
             self.on_put_back(now, me, start, &misled);
-            self.suspicions
+            self.detector
                 .members()
                 .for_each(|member| self.out.say(member, Word::PutBack { start, misled: misled.clone() }));
             self.schedule.look_again_at(now + MOVE_AGAIN);
@@ -286,7 +350,8 @@ impl Control {
                 && requests.users.is_empty()
                 && requests.keyspace_events.is_none()
                 && requests.put_back.is_empty());
-            // No other member knows of a change of users, a comparison, an inheritance or a fork, so this node does not wait for its turn.
+            // No other member knows of a change of users, a comparison, an inheritance or a fork, so this
+            // node does not wait for its turn.
             let is_own = !requests.users.is_empty()
                 || requests.keyspace_events.is_some()
                 || requests.redundant.is_some()
@@ -300,7 +365,8 @@ impl Control {
         });
         let Some((amount, may_change, is_own)) = judged else { return };
         if may_change {
-            // Requests end when they are not repeated, and what is in the way of a successor may end at any time.
+            // Requests end when they are not repeated, and what is in the way of a successor may end at any
+            // time.
             self.schedule.look_again_by(now + Micros::from_millis(500));
         }
         let before =
@@ -308,6 +374,7 @@ impl Control {
         let found = (amount, self.acceptor.pending_since());
         self.schedule.plan(now, found, before, self.proposer.not_before());
     }
+
     fn propose(&mut self, now: Micros) {
         let Some(current) = &self.current else { return };
         if self.learned.is_some() {
@@ -320,11 +387,13 @@ impl Control {
         let voters = current.extension.voters_of(&current.topology);
         ask(epoch, self.proposer.start(now, me, Electorate::new(voters)), &mut self.out);
     }
+
     /// Repeats what voters have not answered.
     pub(super) fn ask_again(&mut self, now: Micros) {
         let Some(current) = &self.current else { return };
         ask(current.topology.epoch, self.proposer.tick(now), &mut self.out);
     }
+
     /// A voter answers a question of this node. The ballot says which: no two attempts share one.
     pub(super) fn on_answer(&mut self, now: Micros, from: MemberId, answer: Answer<Bytes>) {
         if !self.folder.is_checked_by(from) {
@@ -337,12 +406,14 @@ impl Control {
                 self.on_topology(&bytes);
                 if self.refused.is_some() {
                     // This node has just decided that it has left. The others may not know yet.
-                    self.tell(&Word::Topology { bytes });
+                    self.detector.disseminate(&Word::Topology { bytes }, &mut self.random, &mut self.out);
                 }
             }
         }
     }
-    /// A majority listens. What was accepted before may be decided already, so it goes before this node's own value.
+
+    /// A majority has promised. What was accepted before may be decided already, so it goes before this
+    /// node's own value.
     fn on_promised(&mut self, now: Micros, found: Option<Bytes>) {
         let own = self.own_value(now);
         let prefers_own = self.config.sabotage.is(Bug::ProposerPrefersOwn);
@@ -350,6 +421,7 @@ impl Control {
         let Some(current) = &self.current else { return };
         ask(current.topology.epoch, self.proposer.propose(now, value), &mut self.out);
     }
+
     fn own_value(&mut self, now: Micros) -> Option<Bytes> {
         let (next, mut extension) = self.with_requests(now, evolution::evolve)??;
         extension.ancestors = self.current.as_ref()?.ancestry.continued(self.wall.as_millis());
@@ -377,12 +449,14 @@ impl Control {
             && self.conflict_verdict().is_none()
             && self.folder.is_checked_by(from)
     }
+
     pub(super) fn on_prepare(&mut self, now: Micros, from: MemberId, epoch: Epoch, ballot: Ballot) {
         if self.may_vote(from, epoch) {
             self.proposer.on_round(ballot.round);
             self.acceptor.on_prepare(now, from, ballot, &mut self.durable, &mut self.out);
         }
     }
+
     pub(super) fn on_accept(&mut self, now: Micros, from: MemberId, epoch: Epoch, proposal: Proposal<Bytes>) {
         if !self.may_vote(from, epoch) {
             return;
@@ -402,18 +476,20 @@ impl Control {
 
     /// A member has a newer topology: perhaps the very value that this voter has accepted.
     pub(super) fn on_newer(&mut self, header: &Header) {
-        let accepted = self.acceptor.accepted_value().filter(|bytes| Control::hash_of(bytes) == header.hash);
+        let accepted = self.acceptor.accepted_value().filter(|bytes| hash_of(bytes) == header.hash);
         match accepted.cloned() {
             Some(bytes) => self.on_topology(&bytes),
             None => self.fetcher.want(header.epoch, header.member),
         }
     }
-    /// A decided topology.
+
+    /// Learns a decided topology from its bytes.
     pub(super) fn on_topology(&mut self, bytes: &Bytes) {
         if let Some((topology, extension)) = decoded(bytes) {
             self.learn(topology, extension);
         }
     }
+
     pub(super) fn learn(&mut self, topology: Topology, extension: Extension) {
         let bytes = encoded(&topology, &extension);
         let newest = self.learned.as_ref().map(|learned| (&learned.topology, &learned.bytes));
@@ -421,7 +497,7 @@ impl Control {
         let follows = |(newest, own): (&Arc<Topology>, &Bytes)| match topology.lineage == newest.lineage {
             true => {
                 let is_forked =
-                    ancestry(&topology, &extension, &bytes).contradicts(newest.epoch, Control::hash_of(own));
+                    ancestry(&topology, &extension, &bytes).contradicts(newest.epoch, hash_of(own));
                 // A second cluster must not refill its old copies: they show which branch is the original.
                 topology.epoch > newest.epoch
                     && self.conflict_verdict() != Some(Folder::SecondCluster)
@@ -429,7 +505,8 @@ impl Control {
             }
             // Only the members that `kvorum recover` has kept change over.
             false => {
-                self.number_in(&topology).is_ok() && self.is_succeeded_by(newest, (&topology, &extension))
+                number_in(&self.config, &topology).is_ok()
+                    && is_succeeded_by(self.current.as_ref(), newest, (&topology, &extension))
             }
         };
         if !newest.is_none_or(follows) {
@@ -437,9 +514,10 @@ impl Control {
         }
         let known = self.learned.as_ref().map(|learned| learned.me);
         let known = known.or(self.current.as_ref().map(|current| current.me));
-        let me = match self.number_in(&topology) {
+        let me = match number_in(&self.config, &topology) {
             Ok(me) if known.is_none_or(|known| known == me) => me,
-            // The cluster took it for a new node, but its folder holds old data: deleted keys would come back.
+            // The cluster took it for a new node, but its folder holds old data: deleted keys would come
+            // back.
             Ok(_) => {
                 return self.refuse(format!(
                     "the data folder of {} is that of a member that has left: move it aside, and start with an empty one",
@@ -466,19 +544,11 @@ impl Control {
         let version = self.durable.keep(SLOT_TOPOLOGY, bytes.clone());
         let (topology, extension) = (Arc::new(topology), Arc::new(extension));
         self.learned = Some(Learned { topology, extension, bytes, me, version });
-        self.arrivals.learned_at.get_or_insert(self.now);
+        self.arrivals.on_learned(self.now);
     }
-    /// Whether a topology of another lineage was recovered from this node's. If `recover` was run on several survivors, the
-    /// topologies have a common ancestor, and those that have not begun to serve give way to the latest.
-    fn is_succeeded_by(&self, own: &Topology, (other, extension): (&Topology, &Extension)) -> bool {
-        let ancestors = self.current.iter().filter(|current| !current.extension.merging.is_empty());
-        let mut ancestors = ancestors.flat_map(|current| &current.extension.former_lineages);
-        extension.former_lineages.contains(&own.lineage)
-            || (ancestors.any(|lineage| extension.former_lineages.contains(lineage))
-                && (other.epoch, other.lineage) > (own.epoch, own.lineage))
-    }
-    /// This node is a member no more. One that has handed over all that it held keeps that in mind, so that its next start
-    /// says so at once. The data of any other may be all that is left one day.
+
+    /// This node is a member no more. One that has handed over all that it held keeps that in mind, so that
+    /// its next start says so at once. The data of any other may be all that is left one day.
     fn leave(&mut self, topology: &Topology, reason: String) {
         let has_handed_over = self.current.as_ref().is_some_and(|Current { topology, me, .. }| {
             let is_leaving = topology.member(*me).is_some_and(|member| member.leaving && !member.refilling);
@@ -489,7 +559,7 @@ impl Control {
             is_leaving && !evolution::partitions(topology).any(keeps)
         });
         if !has_handed_over {
-            return self.refuse(self.explain_call_off(reason));
+            return self.refuse(explain_call_off(self.current.as_ref(), reason));
         }
         let mut bytes = Vec::new();
         topology.encode(&mut bytes);
@@ -497,10 +567,11 @@ impl Control {
         self.refused = Some(reason);
         self.out.notice(Notice::Left);
     }
+
     /// A topology is durable: it is in force here from now on.
     pub(super) fn adopt(&mut self, now: Micros, learned: Learned) {
         let Learned { topology, extension, bytes, me, .. } = learned;
-        self.arrivals.learned_at = None;
+        self.arrivals.on_stored();
         let before = self.current.take();
         let is_refilling = |topology: &Topology| topology.member(me).is_some_and(|member| member.refilling);
         let (is_away, is_void) =
@@ -509,7 +580,7 @@ impl Control {
         let ancestry = ancestry(&topology, &extension, &bytes);
         self.out.trace.set_node(u32::from(me.0));
         let ([e0, e1], [h0, h1]) = (split(topology.epoch.0), split(ancestry.hash));
-        self.event(now, Kind::TopologyAdopted, &[e0, e1, h0, h1]);
+        self.out.event(now, Kind::TopologyAdopted, &[e0, e1, h0, h1]);
         if before.is_none() {
             self.out.notice(Notice::Joined(me));
         }
@@ -554,12 +625,7 @@ impl Control {
             self.admission.on_protocol_raised(&topology);
         }
         self.gate.follow(now, &topology, &extension, me);
-        self.suspicions.follow(&topology, me);
-        self.prober.follow(&self.suspicions);
-        let suspicions = &self.suspicions;
-        self.clocks.follow(|id| suspicions.members().any(|member| member == id));
-        self.round_trips.follow(|id| suspicions.members().any(|member| member == id));
-        self.broken.retain(|id, _| topology.member(*id).is_some());
+        self.detector.follow(&topology, me);
         self.acceptor.follow(topology.epoch);
         self.proposer.reset();
         self.reports.follow(&topology, me);
@@ -589,24 +655,26 @@ impl Control {
         self.schedule.look_again(now);
         self.current = Some(Current { topology, extension, bytes, ancestry, me });
     }
-    /// Tells everybody that a newer topology is in force, and those that it lets in what it is.
+
+    /// Tells the members that a newer topology is in force, and sends it to the nodes that it admits.
     pub(super) fn announce(&mut self) {
         let Some(current) = &self.current else { return };
         let mut granted = self.admission.follow(&current.topology);
         // A node that moved has asked itself too.
         granted.retain(|request| request.store != self.config.store);
         granted.into_iter().for_each(|request| self.welcome(request.peer));
-        self.tell(&Word::Gossip);
+        self.detector.disseminate(&Word::Gossip, &mut self.random, &mut self.out);
     }
+
     pub(super) fn on_fetch(&mut self, from: MemberId, have: Epoch) {
         if let Some(current) = self.current.as_ref().filter(|current| current.topology.epoch > have) {
             self.out.say(from, Word::Topology { bytes: current.bytes.clone() });
         }
     }
+
     pub(super) fn fetch(&mut self, now: Micros) {
         let Some(current) = &self.current else { return };
-        let live =
-            || self.suspicions.members().filter(|id| !self.suspicions.is_down(*id)).collect::<Vec<_>>();
+        let live = || self.detector.members().filter(|id| !self.detector.is_down(*id)).collect::<Vec<_>>();
         let have = self.newest_epoch(current);
         let random = &mut self.random;
         if let Some(source) = self.fetcher.due(now, have, || random.pick(&live()).copied()) {
@@ -629,39 +697,127 @@ impl Control {
             }
         }
     }
+
     pub(super) fn on_reports(&mut self, now: Micros, from: MemberId, reports: &[Report]) {
         let Some(current) = &self.current else { return };
         if self.reports.on_told(from, reports, &current.topology) {
             self.schedule.look_again(now);
         }
     }
-}
 
-/// Asks voters about the topology after `epoch`.
-fn ask(epoch: Epoch, questions: impl Iterator<Item = (MemberId, Question<Bytes>)>, out: &mut Outbox) {
-    for (voter, question) in questions {
-        let word = match question {
-            Question::Prepare(ballot) => Word::Prepare { epoch, ballot },
-            Question::Accept(Proposal { ballot, value, .. }) => Word::Accept { epoch, ballot, bytes: value },
-        };
-        out.say(voter, word);
+    // --- comparing topologies and folders with other nodes ---
+
+    /// Why this node neither serves nor votes, whatever its folder's record says.
+    pub(super) fn conflict_verdict(&self) -> Option<Folder> {
+        self.conflicts.verdict(self.current.as_ref()?.topology.members.len())
     }
-}
 
-pub(super) fn encoded(topology: &Topology, extension: &Extension) -> Bytes {
-    let mut bytes = Vec::new();
-    topology.encode_extended(extension, &mut bytes);
-    bytes.into()
-}
+    pub(super) fn introduce_if_due(&mut self, now: Micros) {
+        self.conflicts.tick(now);
+        for member in self.introductions.tick(now, &self.folder, &self.detector) {
+            self.introduce_to(member);
+        }
+    }
 
-/// The place of a topology with those bytes in its history.
-pub(super) fn ancestry(topology: &Topology, extension: &Extension, bytes: &[u8]) -> Ancestry {
-    Ancestry { epoch: topology.epoch, hash: Control::hash_of(bytes), ancestors: extension.ancestors.clone() }
-}
+    pub(super) fn introduce_to(&mut self, member: MemberId) {
+        if let Some(member) = self.current.as_ref().and_then(|current| current.topology.member(member)) {
+            let expected = introductions::expected(member, &member.peer, &self.folder);
+            self.introduce(member.peer.clone(), Some(expected), false);
+        }
+    }
 
-fn decoded(bytes: &[u8]) -> Option<(Topology, Extension)> {
-    let mut r = Reader::new(bytes);
-    let decided = Topology::decode_extended(&mut r).ok()?;
-    r.finish().ok()?;
-    Some(decided)
+    fn trust(&mut self) -> Trust {
+        let put_back = self.put_back.requested(self.now);
+        introductions::trust(self.now, self.config.store, &put_back, &self.folder, &self.detector)
+    }
+
+    fn introduce(&mut self, address: String, expected: Option<Expected>, is_answer: bool) {
+        let trust = self.trust();
+        let Some(current) = &self.current else { return };
+        let own = introductions::introduction(&self.config, current, trust, expected, is_answer);
+        self.write_to(address, ControlMessage::Introduction(Box::new(own)));
+    }
+
+    pub(super) fn on_introduction(&mut self, now: Micros, mut other: Introduction) {
+        let Some(current) = self.current.clone().filter(|_| other.store != self.config.store) else { return };
+        let (member, is_related) =
+            (current.topology.member_named(&other.name), other.lineage == current.topology.lineage);
+        if member.is_none() && is_related && self.config.sabotage.is(Bug::NewcomerNotHeard) {
+            return;
+        }
+        other.expected.take_if(|expected| expected.name != self.config.name);
+        // A former member needs no password to learn that it has left, so its word counts for nothing.
+        let has_left = self.has_left(other.store);
+        let mark = other.expected.as_ref().filter(|it| it.store == self.config.store).and_then(|it| it.mark);
+        if is_related && !has_left && self.folder.judge(now, mark) {
+            self.schedule.look_again(now);
+        }
+        if !other.is_answer {
+            // Two clusters may use the same names.
+            let member = member.filter(|member| is_related || member.peer == other.peer);
+            let expected = member.map(|member| introductions::expected(member, &other.peer, &self.folder));
+            self.introduce(other.peer.clone(), expected, true);
+        }
+        if has_left {
+            return self.welcome(other.peer);
+        }
+        let kind = if is_related {
+            self.meet_related(now, &current, &other)
+        } else {
+            self.meet_foreign(&current, &other)
+        };
+        let Introduction { name, store, peer, .. } = other;
+        let Some(kind) = kind else { return self.conflicts.end(|conflict| conflict.peer == peer) };
+        let conflict = Conflict { name, store, peer, kind };
+        if self.conflicts.note(now, conflict.clone()) {
+            self.out.notice(Notice::Conflict(conflict));
+        }
+    }
+
+    /// Answers a node of the same lineage, and returns the conflict with it, if there is one.
+    fn meet_related(&mut self, now: Micros, own: &Current, other: &Introduction) -> Option<ConflictKind> {
+        let (expected, sabotage) = (other.expected.as_ref(), self.config.sabotage);
+        if own.ancestry.is_forked_from(&other.ancestry) && !sabotage.is(Bug::ForkedTopologyAdopted) {
+            return Some(introductions::judge_fork(own, self.trust(), other));
+        }
+        if other.ancestry.epoch < own.topology.epoch {
+            self.welcome(other.peer.clone());
+        }
+        let is_later = other.ancestry.epoch > self.newest_epoch(own);
+        expected.filter(|it| is_later && it.id == own.me && it.store != self.config.store)?;
+        // Another folder has served under this name since. This one comes back as what it is: an old copy.
+        let put_back = (!sabotage.is(Bug::ReplacedFolderTakenForEmpty)).then(|| self.folder.on_replaced(now));
+        self.write_to(
+            other.peer.clone(),
+            ControlMessage::Join(JoinRequest { put_back, ..self.config.join_request() }),
+        );
+        Some(ConflictKind::Replacement)
+    }
+
+    /// Answers a node of another lineage, and returns the conflict with it, if there is one.
+    fn meet_foreign(&mut self, own: &Current, other: &Introduction) -> Option<ConflictKind> {
+        let member = own.topology.member_named(&other.name);
+        if member.is_some_and(|member| member.store == other.store)
+            && !own.extension.former_lineages.is_empty()
+        {
+            self.welcome(other.peer.clone()); // `kvorum recover` has kept it.
+        }
+        introductions::judge_foreign(&self.config, own, other)
+    }
+
+    /// Notes that a member, which may be this node, runs on an old copy of its folder.
+    pub(super) fn on_put_back(&mut self, now: Micros, member: MemberId, start: u64, misled: &[MemberId]) {
+        if self.current.as_ref().is_none_or(|current| current.extension.knows_put_back(member, start)) {
+            return;
+        }
+        if !self.put_back.requested(now).contains(&(member, start)) {
+            self.out.notice(Notice::FolderPutBack(member));
+            self.schedule.look_again(now);
+        }
+        self.put_back.note(now, (member, start), |known, new| known.0 == new.0);
+        misled.iter().for_each(|member| self.misled.note(now, *member, MemberId::eq));
+        if misled.iter().any(|member| self.is_me(*member)) {
+            self.folder.set_misled(now, self.config.store, true);
+        }
+    }
 }

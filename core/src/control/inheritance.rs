@@ -4,7 +4,7 @@
 //! keyspace or without a deleted user. It keeps its old topology when it changes over, proposes those settings, and
 //! serves no data until they are decided.
 
-use super::decision::ancestry;
+use super::decided::ancestry;
 use crate::base::Reader;
 use crate::ring::{Ancestry, Extension, Keyspace, Settings, Topology};
 use alloc::vec::Vec;

@@ -1,162 +1,128 @@
 //! Finds out who runs at the address of a member that does not answer.
 //!
-//! Gossip works only between nodes that know each other as members. A node that has slept through a join, runs on an old folder, or has
-//! founded a cluster of its own ignores it. So a member introduces itself at that address, and the node there answers likewise. Each then
-//! judges itself, and the one with the later topology sends that.
+//! Gossip works only between nodes that know each other as members. A node that has slept through a join,
+//! runs on an old folder, or has founded a cluster of its own ignores it. So a member introduces itself at
+//! that address, and the node there answers likewise. Each then judges itself, and the one with the later
+//! topology sends that.
 
-use super::{Control, Current, Notice};
+use super::config::Config;
+use super::decided::Current;
+use super::detector::Detector;
+use super::folder_check::FolderCheck;
 use crate::base::{Bug, MemberId, Micros};
-use crate::message::{ControlMessage, Expected, Introduction, JoinRequest, Trust};
-use crate::ring::{Conflict, ConflictKind, Folder, Liveness, Member};
-use alloc::{boxed::Box, string::String, vec::Vec};
+use crate::message::{Expected, Introduction, Trust};
+use crate::ring::{ConflictKind, Folder, Member};
+use alloc::vec::Vec;
 
-/// Between two introductions to a member that does not answer.
+/// The time between two introductions to a member that does not answer.
 const INTRODUCE_EVERY: Micros = Micros::from_millis(500);
-/// The same while a start waits for answers, so that an old folder is told before it serves.
-pub(super) const INTRODUCE_SOON: Micros = Micros::from_millis(100);
+/// The time between two introductions while a start waits for answers. It is short, so that an old folder is
+/// told before it serves.
+const INTRODUCE_SOON: Micros = Micros::from_millis(100);
 
-impl Control {
-    /// Why this node neither serves nor votes, whatever its folder's record says.
-    pub(super) fn conflict_verdict(&self) -> Option<Folder> {
-        self.conflicts.verdict(self.current.as_ref()?.topology.members.len())
+/// Says when this node introduces itself to members that do not answer.
+#[derive(Debug, Clone)]
+pub(super) struct Introductions {
+    /// This node does not introduce itself again before then.
+    next_at: Micros,
+}
+
+impl Introductions {
+    pub fn new(now: Micros) -> Introductions {
+        Introductions { next_at: now + INTRODUCE_SOON }
     }
-    fn is_unanswering(&self, id: MemberId) -> bool {
-        self.folder.awaits(id)
-            || self.broken.contains_key(&id)
-            || self.suspicions.liveness_of(self.now, id) != Liveness::Up
+
+    /// When the next introductions are due, if any member does not answer.
+    pub fn wake_at(&self, now: Micros, folder: &FolderCheck, detector: &Detector) -> Option<Micros> {
+        let doubted = detector.suspicions().doubted(now).map(|(id, _)| id);
+        detector.unreachable().chain(folder.awaited()).chain(doubted).next().map(|_| self.next_at)
     }
-    /// When to introduce itself next.
-    pub(super) fn introductions_due(&self) -> Option<Micros> {
-        let mut silent = self.folder.awaited().chain(self.suspicions.doubted(self.now).map(|(id, _)| id));
-        (!self.broken.is_empty() || silent.next().is_some()).then_some(self.introduce_at)
+
+    /// Returns the members to which this node introduces itself now.
+    pub fn tick(&mut self, now: Micros, folder: &FolderCheck, detector: &Detector) -> Vec<MemberId> {
+        if self.wake_at(now, folder, detector).is_none_or(|due| now < due) {
+            return Vec::new();
+        }
+        let is_starting = folder.state() == Folder::Unchecked;
+        self.next_at = now + if is_starting { INTRODUCE_SOON } else { INTRODUCE_EVERY };
+        detector.members().filter(|id| is_unanswering(now, *id, folder, detector)).collect()
     }
-    pub(super) fn introduce_if_due(&mut self, now: Micros) {
-        self.conflicts.tick(now);
-        if self.introductions_due().is_some_and(|due| due <= now) {
-            let is_starting = self.folder.state() == Folder::Unchecked;
-            self.introduce_at = now + if is_starting { INTRODUCE_SOON } else { INTRODUCE_EVERY };
-            let members: Vec<MemberId> =
-                self.suspicions.members().filter(|id| self.is_unanswering(*id)).collect();
-            members.into_iter().for_each(|member| self.introduce_to(member));
-        }
+}
+
+fn is_unanswering(now: Micros, id: MemberId, folder: &FolderCheck, detector: &Detector) -> bool {
+    folder.awaits(id) || detector.is_silent(now, id)
+}
+
+/// Describes the member that this node expects to find at `address`.
+pub(super) fn expected(member: &Member, address: &str, folder: &FolderCheck) -> Expected {
+    // A node at another address may be a copy beside the original, and must not have the original emptied.
+    let mark = folder.mark_of(member.store).filter(|_| member.peer == address);
+    Expected { id: member.id, name: member.name.clone(), store: member.store, mark }
+}
+
+/// Computes [`Introduction::trust`] for the node on `store`. `put_back` names the members that say that they
+/// run on old copies. All members of one branch come to the same result.
+pub(super) fn trust(
+    now: Micros,
+    store: u64,
+    put_back: &[(MemberId, u64)],
+    folder: &FolderCheck,
+    detector: &Detector,
+) -> Trust {
+    let is_sound =
+        |id| !is_unanswering(now, id, folder, detector) && put_back.iter().all(|(member, _)| *member != id);
+    match folder.put_back() {
+        None if put_back.is_empty() && !folder.is_misled(store) => Trust::Intact,
+        Some(_) if !detector.members().any(is_sound) => Trust::Old,
+        _ => Trust::Misled,
     }
-    pub(super) fn introduce_to(&mut self, member: MemberId) {
-        if let Some(member) = self.current.as_ref().and_then(|current| current.topology.member(member)) {
-            self.introduce(member.peer.clone(), Some(self.expected(member, &member.peer)), false);
-        }
+}
+
+/// Builds this node's introduction.
+pub(super) fn introduction(
+    config: &Config,
+    own: &Current,
+    trust: Trust,
+    expected: Option<Expected>,
+    is_answer: bool,
+) -> Introduction {
+    Introduction {
+        name: config.name.clone(),
+        store: config.store,
+        peer: config.peer.clone(),
+        lineage: own.topology.lineage,
+        former_lineages: own.extension.former_lineages.clone(),
+        ancestry: own.ancestry.clone(),
+        trust,
+        put_back_epoch: own.extension.put_back_epoch(),
+        expected,
+        is_answer,
     }
-    fn expected(&self, member: &Member, address: &str) -> Expected {
-        // At another address it may be a copy beside the original, and must not have that emptied.
-        let mark = self.folder.mark_of(member.store).filter(|_| member.peer == address);
-        Expected { id: member.id, name: member.name.clone(), store: member.store, mark }
+}
+
+/// Judges whether the other node is on the original branch of a forked topology, or on the second one.
+pub(super) fn judge_fork(own: &Current, own_trust: Trust, other: &Introduction) -> ConflictKind {
+    // A branch that has refilled its old copies still began with them. Clocks decide only where the evidence
+    // does not.
+    let common = own.ancestry.forked_after(&other.ancestry);
+    let [trust, theirs] = [(own_trust, own.extension.put_back_epoch()), (other.trust, other.put_back_epoch)]
+        .map(|(trust, epoch)| if epoch > common { trust.max(Trust::Misled) } else { trust });
+    let is_original = theirs < trust || (theirs == trust && other.ancestry.began_before(&own.ancestry));
+    if is_original { ConflictKind::OriginalBranch } else { ConflictKind::SecondBranch }
+}
+
+/// Judges whether a node of another lineage contradicts this one.
+pub(super) fn judge_foreign(config: &Config, own: &Current, other: &Introduction) -> Option<ConflictKind> {
+    if own.extension.former_lineages.contains(&other.lineage) || config.sabotage.is(Bug::SecondClusterServes)
+    {
+        return None;
     }
-    /// See [`Introduction::trust`]. The members of one branch come to the same result.
-    fn trust(&mut self) -> Trust {
-        let put_back = self.put_back.requested(self.now);
-        let is_sound = |id| !self.is_unanswering(id) && put_back.iter().all(|(member, _)| *member != id);
-        match self.folder.put_back() {
-            None if put_back.is_empty() && !self.folder.is_misled(self.config.store) => Trust::Intact,
-            Some(_) if !self.suspicions.members().any(is_sound) => Trust::Old,
-            _ => Trust::Misled,
-        }
-    }
-    fn introduce(&mut self, address: String, expected: Option<Expected>, is_answer: bool) {
-        let trust = self.trust();
-        let Some(Current { topology, extension, ancestry, .. }) = &self.current else { return };
-        let JoinRequest { name, store, peer, .. } = self.request();
-        let (lineage, former_lineages) = (topology.lineage, extension.former_lineages.clone());
-        let (ancestry, put_back_epoch) = (ancestry.clone(), extension.put_back_epoch());
-        let own = Introduction {
-            name,
-            store,
-            peer,
-            lineage,
-            former_lineages,
-            ancestry,
-            trust,
-            put_back_epoch,
-            expected,
-            is_answer,
-        };
-        self.write_to(address, ControlMessage::Introduction(Box::new(own)));
-    }
-    pub(super) fn on_introduction(&mut self, now: Micros, mut other: Introduction) {
-        let Some(current) = self.current.clone().filter(|_| other.store != self.config.store) else { return };
-        let (member, is_related) =
-            (current.topology.member_named(&other.name), other.lineage == current.topology.lineage);
-        if member.is_none() && is_related && self.config.sabotage.is(Bug::NewcomerNotHeard) {
-            return;
-        }
-        other.expected.take_if(|expected| expected.name != self.config.name);
-        // A former member needs no password to learn that it has left, so its word counts for nothing.
-        let has_left = self.has_left(other.store);
-        let mark = other.expected.as_ref().filter(|it| it.store == self.config.store).and_then(|it| it.mark);
-        if is_related && !has_left && self.folder.judge(now, mark) {
-            self.schedule.look_again(now);
-        }
-        if !other.is_answer {
-            // Two clusters may use the same names.
-            let member = member.filter(|member| is_related || member.peer == other.peer);
-            self.introduce(other.peer.clone(), member.map(|member| self.expected(member, &other.peer)), true);
-        }
-        if has_left {
-            return self.welcome(other.peer);
-        }
-        let kind = if is_related {
-            self.meet_related(now, &current, &other)
-        } else {
-            self.meet_foreign(&current, &other)
-        };
-        let Introduction { name, store, peer, .. } = other;
-        let Some(kind) = kind else { return self.conflicts.end(|conflict| conflict.peer == peer) };
-        let conflict = Conflict { name, store, peer, kind };
-        if self.conflicts.note(now, conflict.clone()) {
-            self.out.notice(Notice::Conflict(conflict));
-        }
-    }
-    /// The other node is of the same lineage.
-    fn meet_related(&mut self, now: Micros, own: &Current, other: &Introduction) -> Option<ConflictKind> {
-        let (expected, sabotage) = (other.expected.as_ref(), self.config.sabotage);
-        if own.ancestry.is_forked_from(&other.ancestry) && !sabotage.is(Bug::ForkedTopologyAdopted) {
-            // A branch that has refilled its old copies still began with them. Clocks decide only where the evidence does not.
-            let common = own.ancestry.forked_after(&other.ancestry);
-            let [trust, theirs] =
-                [(self.trust(), own.extension.put_back_epoch()), (other.trust, other.put_back_epoch)]
-                    .map(|(trust, epoch)| if epoch > common { trust.max(Trust::Misled) } else { trust });
-            let is_original =
-                theirs < trust || (theirs == trust && other.ancestry.began_before(&own.ancestry));
-            return Some(if is_original { ConflictKind::OriginalBranch } else { ConflictKind::SecondBranch });
-        }
-        if other.ancestry.epoch < own.topology.epoch {
-            self.welcome(other.peer.clone());
-        }
-        let is_later = other.ancestry.epoch > self.newest_epoch(own);
-        expected.filter(|it| is_later && it.id == own.me && it.store != self.config.store)?;
-        // Another folder has served under this name since. This one comes back as what it is: an old copy.
-        let put_back = (!sabotage.is(Bug::ReplacedFolderTakenForEmpty)).then(|| self.folder.on_replaced(now));
-        self.write_to(other.peer.clone(), ControlMessage::Join(JoinRequest { put_back, ..self.request() }));
-        Some(ConflictKind::Replacement)
-    }
-    /// It is of another lineage.
-    fn meet_foreign(&mut self, own: &Current, other: &Introduction) -> Option<ConflictKind> {
-        let member = own.topology.member_named(&other.name);
-        if member.is_some_and(|member| member.store == other.store)
-            && !own.extension.former_lineages.is_empty()
-        {
-            self.welcome(other.peer.clone()); // `kvorum recover` has kept it.
-        }
-        if own.extension.former_lineages.contains(&other.lineage)
-            || self.config.sabotage.is(Bug::SecondClusterServes)
-        {
-            return None;
-        }
-        let is_successor = other.former_lineages.contains(&own.topology.lineage);
-        match (other.expected.as_ref().map(|it| it.store == self.config.store), is_successor) {
-            (Some(true), true) => None, // Its topology is on the way.
-            (Some(false), true) => Some(ConflictKind::Successor),
-            (Some(false), false) => Some(ConflictKind::Namesake),
-            (Some(true), false) | (None, true) => Some(ConflictKind::Recovered),
-            (None, false) => Some(ConflictKind::Stranger),
-        }
+    let is_successor = other.former_lineages.contains(&own.topology.lineage);
+    match (other.expected.as_ref().map(|it| it.store == config.store), is_successor) {
+        (Some(true), true) => None, // Its topology is on the way.
+        (Some(false), true) => Some(ConflictKind::Successor),
+        (Some(false), false) => Some(ConflictKind::Namesake),
+        (Some(true), false) | (None, true) => Some(ConflictKind::Recovered),
+        (None, false) => Some(ConflictKind::Stranger),
     }
 }

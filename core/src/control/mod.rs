@@ -1,7 +1,8 @@
 //! The control plane of a node: it knows who is a member, who answers, and which topology is decided.
 //!
-//! `control` knows no keys. It publishes an immutable [`View`], and shards know the cluster only through the latest
-//! one. State that must survive a restart leaves through [`Output::Persist`] and comes back in [`Kept`].
+//! `control` knows no keys. It publishes an immutable [`View`], and shards know the cluster only through the
+//! latest one. State that must survive a restart leaves through [`Output::Persist`] and comes back in
+//! [`Kept`].
 //!
 //! ```text
 //!            reports ─▶ reports ─┐                         ┌─▶ View
@@ -12,13 +13,13 @@
 //!
 //! The vote itself is a [`register`](crate::register), a layer below.
 //!
-//! [`Control`] routes: it passes each input to the part that decides about it, then turns what the parts want into
-//! outputs. Most parts are small machines that know nothing of each other; `gossip` and `decision` are further
-//! `impl Control` blocks that connect them. In reading order:
+//! [`Control`] routes: it passes each input to the part that decides about it, then turns what the parts want
+//! into outputs. Most parts are small machines that know nothing of each other; `decision` is a second `impl
+//! Control` block that connects them. In reading order:
 //!
-//! - `config`, `io` and `snapshot` are the values that go in and out;
+//! - `config`, `input`, `output` and `snapshot` are the values that go in and out;
 //! - `first_start` says whether a node without a cluster may begin one;
-//! - `gossip` takes in what members say, `prober` and `suspicions` detect failures, `clocks` compares wall clocks;
+//! - `detector` takes in what members say, `prober` and `suspicions` detect failures, `clocks` compares wall clocks;
 //! - `folder_check` finds out whether this node runs on an old copy of its folder, by the record in `starts`;
 //! - `introductions` finds out who runs at the address of a silent member, and `conflicts` keeps those that contradict this node;
 //! - `decision` leads from a request to a topology in force, with `admission` (who may join), `departure` (who may leave),
@@ -33,14 +34,15 @@
 //!   `inheritance` of those that know later settings.
 
 mod config;
-mod io;
+mod input;
+mod output;
 mod snapshot;
 
 mod clocks;
 mod conflicts;
+mod detector;
 mod first_start;
 mod folder_check;
-mod gossip;
 mod introductions;
 mod prober;
 mod starts;
@@ -50,12 +52,14 @@ mod acceptor;
 mod admission;
 mod assignment;
 mod away;
+mod decided;
 mod decision;
 mod departure;
 mod evolution;
 mod keyspaces;
 mod loss;
 mod newcomers;
+mod proposer;
 mod protocol_gate;
 mod repeated;
 mod reports;
@@ -80,51 +84,47 @@ pub use config::{Birth, Config, Start};
 pub use departure::{Departure, DeparturePlan, Leave, Obstacle};
 pub use first_start::FirstStart;
 pub use founding::{Founding, FoundingError};
-pub use io::{Destination, Greeted, Input, Notice, Output};
+pub use input::Input;
 pub use keyspaces::{KEYSPACE_COUNT_MAX, KeyspaceRequest};
 pub use loss::{Dropped, Histories, Loss};
 pub use newcomers::CALL_OFF_SECONDS;
+pub use output::{Destination, Notice, Output};
+pub use protocol_gate::Greeted;
 pub use snapshot::{MemberSnapshot, Snapshot};
 pub use spread::Spread;
 pub use suspicions::{REPORTERS_NEEDED, Suspected};
 pub use users::UsersRequest;
 
-use crate::base::VecMap;
-use crate::base::trace::Kind;
-use crate::base::{Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader, checksum};
-use crate::message::{ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, Protocols, Word};
+use crate::base::{Bug, Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader};
+use crate::message::{ControlMessage, Header, JoinRequest, Word};
 use crate::register::{Answer, Proposal, Proposer};
-use crate::ring::{Ancestry, ClusterView, Extension, Folder, Liveness, Report, Topology, View, fence};
+use crate::ring::{ClusterView, Folder, Liveness, Report, Topology, View, fence};
 use acceptor::TopologyAcceptor;
 use admission::Admission;
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use away::AwayCheck;
+use behind::Arrivals;
 use bytes::Bytes;
-use clocks::Clocks;
 use conflicts::Conflicts;
+use decided::{Current, Learned, encoded, number_in};
+use detector::Detector;
 use durable_state::{
-    DurableState, SLOT_ACCEPTOR, SLOT_FORMER_TOPOLOGY, SLOT_INCARNATION, SLOT_STARTS, SLOT_TOPOLOGY,
+    DurableState, SLOT_ACCEPTOR, SLOT_FORMER_TOPOLOGY, SLOT_INCARNATION, SLOT_STARTS, SLOT_TOPOLOGY, Wanted,
 };
 use fetcher::Fetcher;
 use folder_check::FolderCheck;
 use inheritance::Inheritance;
+use introductions::Introductions;
+use newcomers::Joins;
 use outbox::Outbox;
-use prober::Prober;
 use protocol_gate::ProtocolGate;
 use repeated::Repeated;
 use reports::Reports;
-use round_trips::RoundTrips;
 use schedule::Schedule;
 use starts::Starts;
-use suspicions::Suspicions;
 
-/// The least that each decision notes as [`Extension::protocol`]. A majority may do that for all, because no
-/// older node is listened to. A newer protocol needs all members: see `protocol_gate`.
-const PROTOCOL: u16 = Protocols::ALL.oldest;
-/// Shortest pause of a proposer of topologies that another one was faster than.
+/// The shortest pause of a proposer after a higher ballot has displaced it.
 const PROPOSER_PAUSE: Micros = Micros::from_millis(60);
-/// Between two requests to join.
-const JOIN_AGAIN: Micros = Micros::from_millis(250);
 /// A wake-up that comes so much later than it was wanted means that this node stood still.
 const STALL: Micros = Micros::from_millis(250);
 
@@ -134,24 +134,16 @@ pub struct Control {
     config: Config,
     out: Outbox,
     durable: DurableState,
-    incarnation: u64,
-    /// How often others had taken this node for gone.
-    returns: u32,
-    /// The last incarnation that they had.
-    gone_at: u64,
     /// The topology in force here, once there is one.
     current: Option<Current>,
-    /// A newer one on its way to the disk: in force when that is done.
+    /// A newer topology on its way to the disk. It comes into force when it is durable.
     learned: Option<Learned>,
-    arrivals: behind::Arrivals,
-    suspicions: Suspicions,
-    prober: Prober,
-    /// Members whose link is broken, and since when.
-    broken: VecMap<MemberId, Micros>,
+    arrivals: Arrivals,
+    detector: Detector,
     acceptor: TopologyAcceptor,
     proposer: Proposer<Bytes>,
     admission: Admission,
-    joins: newcomers::Joins,
+    joins: Joins,
     departures: Repeated<Departure>,
     assignments: Repeated<Assignment>,
     keyspaces: Repeated<KeyspaceRequest>,
@@ -159,7 +151,7 @@ pub struct Control {
     keyspace_events: Repeated<(Epoch, u16)>,
     /// Members that say that their folders were put back, each with the start in which it found that out.
     put_back: Repeated<(MemberId, u64)>,
-    /// The members that have worked with those.
+    /// The members that have worked with such an old copy.
     misled: Repeated<MemberId>,
     accepted_loss: Repeated<()>,
     folder: FolderCheck,
@@ -168,8 +160,7 @@ pub struct Control {
     /// Settings that the recovered cluster has yet to take over from this node.
     inheritance: Option<Inheritance>,
     conflicts: Conflicts,
-    /// It does not introduce itself to silent members again before then.
-    introduce_at: Micros,
+    introductions: Introductions,
     /// Partitions of which this node's shards have found a forked journal, sorted.
     forked: Vec<PartitionId>,
     reports: Reports,
@@ -183,39 +174,16 @@ pub struct Control {
     now: Micros,
     /// What the wall clock showed then.
     wall: Micros,
-    clocks: Clocks,
-    round_trips: RoundTrips,
     /// When this node wanted to be woken.
     due: Option<Micros>,
     refused: Option<String>,
 }
 
-/// A topology in force.
-#[derive(Debug, Clone)]
-struct Current {
-    topology: Arc<Topology>,
-    extension: Arc<Extension>,
-    bytes: Bytes,
-    ancestry: Ancestry,
-    me: MemberId,
-}
-
-/// A topology that becomes durable.
-#[derive(Debug, Clone)]
-struct Learned {
-    topology: Arc<Topology>,
-    extension: Arc<Extension>,
-    bytes: Bytes,
-    me: MemberId,
-    /// Its version in the durable state.
-    version: u64,
-}
-
 impl Control {
-    /// Begins, or goes on from what was persisted.
+    /// Starts a control plane, which continues from the durable state in `kept` if there is any.
     pub fn new(now: Now, config: Config, kept: Kept) -> Control {
         let mut random = Random::named(config.entropy, "control");
-        let prober = Prober::new(now.mono, random.fork("prober"));
+        let detector = Detector::new(now.mono, random.fork("prober"), config.sabotage);
         let proposer = Proposer::new(random.fork("proposer"), PROPOSER_PAUSE);
         let starts = kept[usize::from(SLOT_STARTS)].as_deref().map(Starts::decode).transpose();
         let is_new = !Control::was_member(&kept);
@@ -230,15 +198,10 @@ impl Control {
         let mut control = Control {
             out: Outbox::new(config.trace),
             durable: DurableState::new(),
-            incarnation: 0,
-            returns: 0,
-            gone_at: 0,
             current: None,
             learned: None,
             arrivals: Default::default(),
-            suspicions: Suspicions::new(config.sabotage),
-            prober,
-            broken: VecMap::new(),
+            detector,
             acceptor: TopologyAcceptor::new(config.sabotage),
             proposer,
             admission: Admission::new(random.fork("admission"), config.sabotage),
@@ -256,7 +219,7 @@ impl Control {
             gate: ProtocolGate::new(config.newest_protocol),
             inheritance: kept[usize::from(SLOT_FORMER_TOPOLOGY)].as_deref().and_then(Inheritance::read),
             conflicts: Conflicts::default(),
-            introduce_at: now.mono + introductions::INTRODUCE_SOON,
+            introductions: Introductions::new(now.mono),
             forked: Vec::new(),
             reports: Reports::default(),
             fetcher: Fetcher::default(),
@@ -266,8 +229,6 @@ impl Control {
             view: None,
             now: now.mono,
             wall: now.wall,
-            clocks: Clocks::default(),
-            round_trips: RoundTrips::default(),
             due: None,
             refused: None,
             config,
@@ -282,40 +243,76 @@ impl Control {
         control.settle(now.mono);
         control
     }
-    /// Whether an earlier life that kept this was a member. One that only asked to be let in has kept its incarnation, and
-    /// may begin anew in any way.
+
+    /// Whether `kept` is the state of a member. A node that has only asked to join has stored its
+    /// incarnation, and may begin anew in any way.
     pub fn was_member(kept: &Kept) -> bool {
         kept[usize::from(SLOT_TOPOLOGY)].is_some()
     }
-    /// The name under which an earlier life on this store that kept this was a member, if it was.
+
+    /// The name of the member on `store` in the stored topology, if there is one.
     pub fn name_kept(kept: &Kept, store: u64) -> Option<String> {
         let members = Control::topology_kept(kept)?.members;
         members.into_iter().find(|member| member.store == store).map(|member| member.name)
     }
+
     /// The topology that was in force when the node last ran.
     pub fn topology_kept(kept: &Kept) -> Option<Topology> {
         Topology::decode(&mut Reader::new(kept[usize::from(SLOT_TOPOLOGY)].as_deref()?)).ok()
     }
+
     /// Whether that topology is of a cluster that stands in for one Redis.
     pub fn is_standalone(kept: &Kept) -> Option<bool> {
         let decided =
             Topology::decode_extended(&mut Reader::new(kept[usize::from(SLOT_TOPOLOGY)].as_deref()?));
         decided.ok().map(|(_, extension)| extension.settings.standalone)
     }
-    /// What a member of format 1 has kept of that topology. The simulator begins upgrades with it.
+
+    /// Builds the durable state of a member of format 1 with that topology. The simulator begins upgrades
+    /// with it.
     pub fn keeping(topology: &Topology) -> Kept {
         let (mut kept, mut bytes) = (Kept::default(), Vec::new());
         topology.encode(&mut bytes);
         kept[usize::from(SLOT_TOPOLOGY)] = Some(bytes.into());
         kept
     }
-    /// Takes up what an earlier life kept.
+
+    /// Computes the cluster that a member would found under a new lineage, together with the members named in
+    /// `keep`. `kept` is the member's durable state, and `store` is the number of its data folder.
+    pub fn founding(
+        kept: &Kept,
+        store: u64,
+        lineage: u64,
+        keep: &[String],
+    ) -> Result<Founding, FoundingError> {
+        founding::found(kept, store, lineage, keep)
+    }
+
+    /// Computes the durable state of the first node of a cluster that is restored from a backup. `old` and
+    /// `extension` are those of the backup, and `store` is the number of the new data folder.
+    #[cfg(feature = "std")]
+    pub fn restored(
+        old: Topology,
+        extension: crate::ring::Extension,
+        store: u64,
+        lineage: u64,
+    ) -> Result<Kept, crate::ring::TopologyError> {
+        restored::first_state(old, extension, store, lineage)
+    }
+
+    /// Fills in this node's name and addresses if `kept` holds a restored topology, and says whether it does.
+    #[cfg(feature = "std")]
+    pub fn name_restored(kept: &mut Kept, config: &Config) -> bool {
+        restored::fill_in_name(kept, config)
+    }
+
+    /// Continues from the durable state of an earlier run.
     fn restore(&mut self, kept: &Kept) -> Result<(), String> {
         let slot = |slot: u8| kept[usize::from(slot)].as_deref();
         let damaged = |what: &str, error| format!("the {what} kept in this data dir cannot be read: {error}");
         if let Some(bytes) = slot(SLOT_INCARNATION) {
             let mut r = Reader::new(bytes);
-            self.incarnation = r.u64().map_err(|error| damaged("incarnation", error))?;
+            self.detector.restore(r.u64().map_err(|error| damaged("incarnation", error))?);
         }
         if let Some(bytes) = slot(SLOT_ACCEPTOR) {
             let restored = TopologyAcceptor::restore(self.config.sabotage, bytes);
@@ -326,22 +323,23 @@ impl Control {
             let mut r = Reader::new(bytes);
             let decided = Topology::decode_extended(&mut r);
             let (topology, extension) = decided.map_err(|error| damaged("topology", error))?;
-            let me = self.number_in(&topology)?;
-            let bytes = decision::encoded(&topology, &extension);
+            let me = number_in(&self.config, &topology)?;
+            let bytes = encoded(&topology, &extension);
             let (topology, extension) = (Arc::new(topology), Arc::new(extension));
             self.adopt(self.now, Learned { topology, extension, bytes, me, version: 0 });
         }
         Ok(())
     }
+
     fn begin(&mut self, now: Micros) {
-        self.set_incarnation(self.incarnation.saturating_add(1));
+        self.detector.begin(&mut self.durable);
         if self.current.is_some() {
             return;
         }
         match &self.config.start {
             Start::Join { .. } => self.join_at = Some(now),
             Start::Bootstrap(birth) => {
-                let topology = birth.topology(vec![self.request().member(MemberId(0))]);
+                let topology = birth.topology(vec![self.config.join_request().member(MemberId(0))]);
                 let extension = birth.extension(self.config.newest_protocol);
                 match topology.check() {
                     Ok(()) => self.learn(topology, extension),
@@ -350,9 +348,10 @@ impl Control {
             }
         }
     }
+
     /// Takes what happened.
     pub fn handle(&mut self, now: Now, input: Input) {
-        let was_set = self.clocks.was_set(now);
+        let was_set = self.detector.was_clock_set(now);
         self.wall = now.wall;
         let now = now.mono.max(self.now);
         self.now = now;
@@ -360,10 +359,10 @@ impl Control {
             return;
         }
         if self.due.is_some_and(|due| now.since(due) > STALL) {
-            self.prober.on_stall(now);
+            self.detector.on_stall(now);
         }
         if was_set {
-            for member in self.suspicions.members() {
+            for member in self.detector.members() {
                 self.folder.ask(now, member, &mut self.out);
             }
         }
@@ -374,7 +373,8 @@ impl Control {
             Input::Link { member, up } => self.on_link(now, member, up),
             Input::SawEpoch { from, epoch } => self.fetcher.want(epoch, from),
             Input::Depart(departure) => {
-                // The node itself keeps asking that a member is marked away. That must not replace an operator's request.
+                // The node itself keeps asking that a member is marked away. That must not replace an
+                // operator's request.
                 let kind = |departure: &Departure| (departure.member, departure.how == Leave::Away);
                 self.departures.note(now, departure, |known, new| kind(known) == kind(new));
                 self.schedule.look_again(now);
@@ -400,7 +400,7 @@ impl Control {
             Input::AcceptLoss => {
                 self.accept_loss(now);
                 // Voters whose folders were put back vote only once they have heard of it.
-                self.suspicions.members().for_each(|member| self.out.say(member, Word::AcceptLoss));
+                self.detector.members().for_each(|member| self.out.say(member, Word::AcceptLoss));
             }
             Input::Forked { partition, since } => self.on_forked(now, partition, since),
             Input::Written => self.folder.on_written(),
@@ -413,30 +413,78 @@ impl Control {
         self.tick(now);
         self.settle(now);
     }
+
     /// What to do next; drain until `None`.
     pub fn poll(&mut self) -> Option<Output> {
         self.out.outputs.pop_front()
     }
+
     /// When to say [`Input::Wake`] if nothing else happens.
     pub fn wake_at(&self) -> Option<Micros> {
         self.due
     }
+
     /// The latest view published; `None` before the node is a member.
     pub fn view(&self) -> Option<&Arc<ClusterView>> {
         self.view.as_ref()
     }
+
+    /// Returns a picture for status pages.
+    pub fn snapshot(&self) -> Snapshot {
+        let topology = self.current.as_ref().map(|current| &current.topology);
+        let me = self.current.as_ref().map(|current| current.me);
+        let partitions = || topology.into_iter().flat_map(|topology| &topology.partitions);
+        let members = self.current.iter().flat_map(|current| {
+            let members = current.topology.members.iter();
+            members.map(|member| MemberSnapshot::new(self.now, member, current, &self.detector))
+        });
+        Snapshot {
+            epoch: topology.map_or(Epoch(0), |topology| topology.epoch),
+            lineage: topology.map_or(0, |topology| topology.lineage),
+            me,
+            name: self.config.name.clone(),
+            incarnation: self.detector.incarnation(),
+            health_score: self.detector.health(),
+            members: members.collect(),
+            joining: self.admission.names().map(String::from).collect(),
+            voters: self.current.as_ref().map_or_else(Vec::new, |it| it.extension.voters_of(&it.topology)),
+            protocol_waits_for: self.gate.awaited().collect(),
+            moving_count: partitions().filter(|state| !state.next.is_empty()).count() as u32,
+            releasing_count: partitions().filter(|state| !state.releasing.is_empty()).count() as u32,
+            refused: self.refused.clone(),
+        }
+    }
+
+    /// The newest decided topology, if this member has not stored it yet.
+    pub fn unstored(&self) -> Option<&Arc<Topology>> {
+        self.learned.as_ref().filter(|_| self.current.is_some()).map(|learned| &learned.topology)
+    }
+
+    /// Whether this node has failed to store that topology for a while.
+    pub fn is_behind(&self) -> bool {
+        self.arrivals.is_behind(self.now)
+    }
+
+    /// Whether this node asks to join, and no member has reached it at its address lately.
+    pub fn is_uncalled(&self) -> bool {
+        self.join_at.is_some() && self.learned.is_none() && self.joins.is_uncalled(self.now)
+    }
+
     /// Takes the events since the last call.
     pub fn take_trace(&mut self) -> Vec<u32> {
         self.out.trace.take()
     }
-    /// Appends them to `words`.
+
+    /// Appends those events to `words`.
     pub fn take_trace_into(&mut self, words: &mut Vec<u32>) {
         self.out.trace.take_into(words);
     }
+
     /// Starts or stops recording events.
     pub fn set_trace(&mut self, on: bool) {
         self.out.trace.set_on(on);
     }
+
     /// Whether the invariants hold.
     pub fn check(&self) -> Result<(), &'static str> {
         let Some(current) = &self.current else { return Ok(()) };
@@ -444,8 +492,8 @@ impl Control {
         if current.topology.member(current.me).is_none_or(|member| member.store != self.config.store) {
             return Err("a member of its own topology");
         }
-        if self.suspicions.members().any(|id| id == current.me || current.topology.member(id).is_none()) {
-            return Err("a ledger about the other members");
+        if self.detector.members().any(|id| id == current.me || current.topology.member(id).is_none()) {
+            return Err("suspicions about the other members only");
         }
         if self.learned.as_ref().is_some_and(|learned| learned.topology.epoch <= current.topology.epoch) {
             return Err("what is learned is newer than what is in force");
@@ -458,12 +506,13 @@ impl Control {
             ControlMessage::Said { header, word } => {
                 let is_impostor = from.is_some_and(|from| from != header.member);
                 match word {
-                    // Even from a stranger: it may be one that only a newer topology knows. `learn` looks at the lineage.
+                    // A topology counts even from an unknown sender, which may be a member of that topology
+                    // only. `learn` checks the lineage.
                     Word::Topology { bytes } if self.current.is_some() => self.on_topology(&bytes),
                     word if !is_impostor && self.hear(now, &header) => {
                         self.on_word(now, header.member, word);
                     }
-                    // A former member, and where it is now.
+                    // A former member says where it is now.
                     Word::Joining(request) if self.has_left(request.store) => {
                         self.on_join(now, request, false)
                     }
@@ -474,8 +523,7 @@ impl Control {
             ControlMessage::Join(request) => self.on_join(now, request, true),
             ControlMessage::Welcome { bytes } => self.on_topology(&bytes),
             ControlMessage::Refused { store, reason } => {
-                // An answer to an earlier life under this name is not for this one, nor is one to a node that has not
-                // moved.
+                // A refusal counts only if it names this store, and only while this node asks for something.
                 let asks = self.join_at.is_some()
                     || self.has_moved()
                     || self.conflict_verdict() == Some(Folder::Replaced);
@@ -484,27 +532,75 @@ impl Control {
                 }
             }
             ControlMessage::Who { nonce, reply_to } => {
-                self.joins.called_at = Some(now);
-                let JoinRequest { name, store, peer, .. } = self.request();
+                self.joins.on_called(now);
+                let JoinRequest { name, store, peer, .. } = self.config.join_request();
                 self.write_to(reply_to, ControlMessage::Here { nonce, name, store, peer });
             }
             ControlMessage::Here { nonce, store, peer, .. } => self.on_here(nonce, store, &peer),
         }
     }
+
+    /// Takes in a header. Returns false if its sender is no member of this cluster, and must be ignored.
+    fn hear(&mut self, now: Micros, header: &Header) -> bool {
+        let Some(current) = &self.current else { return false };
+        let (epoch, me) = (current.topology.epoch, current.me);
+        if header.lineage != current.topology.lineage || header.member == me {
+            return false;
+        }
+        let is_forked =
+            current.ancestry.contradicts(header.epoch, header.hash) || self.conflicts.is_forked(header.store);
+        if is_forked && !self.config.sabotage.is(Bug::ForkedTopologyAdopted) {
+            return false;
+        }
+        let Some(member) =
+            current.topology.member(header.member).filter(|member| member.store == header.store)
+        else {
+            // The sender is unknown. It may be a member of a newer topology, or of an older one.
+            if header.epoch > epoch {
+                self.fetcher.want(header.epoch, header.member);
+            } else if let Some(former) = current.topology.former.iter().find(|it| it.store == header.store) {
+                self.welcome(former.peer.clone()); // It has not heard that it has left.
+            }
+            return false;
+        };
+        self.admission.on_member_heard(member);
+        self.conflicts.end(|conflict| conflict.peer == member.peer && header.epoch <= epoch);
+        if header.epoch > epoch {
+            self.on_newer(header);
+        }
+        if self.detector.on_header(now, header, &mut self.random, &mut self.durable, &mut self.out) {
+            self.schedule.look_again(now);
+        }
+        true
+    }
+
     fn on_word(&mut self, now: Micros, from: MemberId, word: Word) {
         match word {
             Word::Gossip => {}
             Word::Probe { nonce, incarnation, suspected } => {
-                self.refute(incarnation, suspected);
+                self.detector.refute(
+                    incarnation,
+                    suspected,
+                    &mut self.random,
+                    &mut self.durable,
+                    &mut self.out,
+                );
                 let wall_ms = self.wall.as_millis();
                 self.out.say(from, Word::Clock { nonce, wall_ms });
                 self.out.say(from, Word::Ack { nonce });
             }
-            Word::Clock { nonce, wall_ms } => self.on_clock(now, from, nonce, wall_ms),
-            Word::Ack { nonce } => self.on_ack(now, from, nonce),
-            Word::ProbeFor { nonce, target } => self.on_probe_for(now, (from, nonce), target),
+            Word::Clock { nonce, wall_ms } => {
+                self.detector.on_clock(self.time(now), from, nonce, wall_ms, &mut self.out)
+            }
+            Word::Ack { nonce } => self.detector.on_ack(now, from, nonce, &mut self.out),
+            Word::ProbeFor { nonce, target } if self.is_me(target) => {
+                self.out.say(from, Word::ProbedFor { nonce, target, alive: true });
+            }
+            Word::ProbeFor { nonce, target } => {
+                self.detector.on_probe_for(now, (from, nonce), target, &mut self.out)
+            }
             Word::ProbedFor { nonce, target, alive } => {
-                self.prober.on_probed_for(from, nonce, target, alive);
+                self.detector.on_probed_for(from, nonce, target, alive);
             }
             Word::Fetch { have } => self.on_fetch(from, have),
             Word::Topology { .. } => {} // Taken before the header is looked at.
@@ -529,40 +625,64 @@ impl Control {
                 self.out.say(from, Word::StartKnown { nonce, sent, wall_ms: self.wall.as_millis(), mark });
             }
             Word::StartKnown { nonce, sent, wall_ms, mark } if self.folder.has_asked(nonce) => {
-                self.read_clock(now, from, wall_ms, sent);
-                self.on_start_known(now, from, mark);
+                self.detector.read_clock(self.time(now), from, wall_ms, sent, &mut self.out);
+                if self.folder.on_answer(now, from, mark, &mut self.out) {
+                    self.schedule.look_again(now);
+                }
             }
             Word::StartKnown { .. } => {}
             Word::PutBack { start, misled } => self.on_put_back(now, from, start, &misled),
             Word::AcceptLoss => self.accept_loss(now),
         }
     }
+
+    fn on_link(&mut self, now: Micros, member: MemberId, up: Option<Greeted>) {
+        if !self.detector.members().any(|id| id == member) {
+            return;
+        }
+        if let Some(greeted) = up {
+            self.gate.on_hello(greeted);
+            self.detector.on_link_up(member);
+            // A machine that was restored with its memory does not start, but it connects again.
+            self.folder.ask(now, member, &mut self.out);
+            self.introduce_to(member);
+        } else {
+            self.detector.on_link_down(now, member);
+        }
+        self.detector.probe(now, member, &mut self.out);
+    }
+
     fn on_report(&mut self, now: Micros, report: Report) {
         if let Some(current) = &self.current {
             self.reports.on_own(now, report, current.me, &current.topology);
         }
     }
+
     fn on_persisted(&mut self, now: Micros, ticket: u64) {
         self.durable.on_persisted(ticket);
         self.acceptor.release(&self.durable, &mut self.out);
         self.folder.on_persisted(now, &self.durable, &mut self.out);
         let stored = self.durable.durable_version(SLOT_TOPOLOGY);
         if let Some(learned) = self.learned.take_if(|learned| learned.version <= stored) {
-            self.note_called_off(&learned.topology);
+            if let Some(current) = &self.current {
+                self.joins.report_called_off(&current.topology, &learned.topology, &mut self.out);
+            }
             self.adopt(now, learned);
             self.announce();
         }
     }
-    /// Whatever is due.
+
+    /// Does whatever is due.
     fn tick(&mut self, now: Micros) {
         if self.join_at.is_some_and(|at| at <= now) {
             self.ask_to_join(now);
         }
         if self.current.is_some() {
-            self.watch(now);
-            let is_down = |id| self.suspicions.is_down(id);
-            let is_silent =
-                |id| self.broken.contains_key(&id) || self.suspicions.liveness_of(now, id) != Liveness::Up;
+            if self.detector.tick(self.time(now), &mut self.random, &mut self.out) {
+                self.schedule.look_again(now);
+            }
+            let is_down = |id| self.detector.is_down(id);
+            let is_silent = |id| self.detector.is_silent(now, id);
             self.folder.tick(now, (is_silent, is_down), &mut self.durable, &mut self.out);
             self.introduce_if_due(now);
             self.fetch(now);
@@ -571,7 +691,9 @@ impl Control {
             self.consider(now);
         }
     }
-    /// Turns what the parts want into outputs, views first: who is new must be known before words to it are sent.
+
+    /// Turns what the parts want into outputs. The view goes first, because the driver must know a new member
+    /// before it can send to it.
     fn settle(&mut self, now: Micros) {
         self.publish(now);
         loop {
@@ -586,11 +708,12 @@ impl Control {
             self.consider(now);
         }
         while let Some(wanted) = self.durable.poll(now) {
-            let durable_state::Wanted { ticket, slot, bytes } = wanted;
+            let Wanted { ticket, slot, bytes } = wanted;
             self.out.outputs.push_back(Output::Persist { ticket, slot, bytes });
         }
         self.due = self.next_due();
     }
+
     fn send(&mut self, now: Micros, to: MemberId, word: Word) {
         if self.is_me(to) {
             return self.on_word(now, to, word);
@@ -598,56 +721,37 @@ impl Control {
         let Some(header) = self.header(now, to) else { return };
         let message = ControlMessage::Said { header, word };
         let Some(current) = &self.current else { return };
-        // It takes a majority to note new addresses: when most members have moved, they must be heard at these before that.
+        // It takes a majority to note new addresses: when most members have moved, they must be heard at
+        // these before that.
         let moved = self.admission.moved(now, &current.topology).find(|(member, _)| *member == to);
         let to = moved.map_or(Destination::Member(to), |(_, peer)| Destination::Address(peer.into()));
         self.out.outputs.push_back(Output::Send { to, message });
     }
-    /// What stands before its words to a member; `None` while it is none itself.
+
+    /// Builds the header of a message to a member. Returns `None` while this node is no member itself.
     fn header(&mut self, now: Micros, to: MemberId) -> Option<Header> {
         let current = self.current.as_ref()?;
+        let (news, suspicions) = self.detector.gossip_for(now, to);
         Some(Header {
             lineage: current.topology.lineage,
             member: current.me,
             store: self.config.store,
-            incarnation: self.incarnation,
+            incarnation: self.detector.incarnation(),
             epoch: current.topology.epoch,
             hash: current.ancestry.hash,
-            news: self.suspicions.news(NEWS_COUNT_MAX),
-            suspicions: self.suspicions.gossip_for(now, to),
+            news,
+            suspicions,
         })
     }
+
     fn write_to(&mut self, address: String, message: ControlMessage) {
         self.out.outputs.push_back(Output::Send { to: Destination::Address(address), message });
     }
-    fn ask_to_join(&mut self, now: Micros) {
-        if !self.ask_seed() {
-            return;
-        }
-        self.join_at = Some(now + JOIN_AGAIN + Micros(self.random.below(JOIN_AGAIN.0 / 2)));
-    }
-    /// Introduces this node to the one that it was told to join, if there is one.
-    fn ask_seed(&mut self) -> bool {
-        let Start::Join { seed } = &self.config.start else { return false };
-        if !seed.is_empty() {
-            self.ask_at(seed.clone());
-        }
-        true
-    }
-    /// Asks the node at that address to admit this one. A member asks as one: it must not be let in as a new node.
-    fn ask_at(&mut self, address: String) {
-        let request = self.request();
-        let own = self.current.as_ref().map(|current| current.me);
-        let message = match own.and_then(|me| self.header(self.now, me)) {
-            None => ControlMessage::Join(request),
-            Some(header) => ControlMessage::Said { header, word: Word::Joining(request) },
-        };
-        self.write_to(address, message);
-    }
+
     /// Makes a new view if anything in it has changed.
     fn publish(&mut self, now: Micros) {
         let Some(current) = &self.current else { return };
-        let liveness: Vec<(MemberId, Liveness)> = self.suspicions.doubted(now).collect();
+        let liveness: Vec<(MemberId, Liveness)> = self.detector.suspicions().doubted(now).collect();
         let forked = current.topology.members.iter().filter(|it| self.conflicts.is_forked(it.store));
         let mut unchecked: Vec<MemberId> = self.folder.awaited().chain(forked.map(|it| it.id)).collect();
         unchecked.order();
@@ -658,13 +762,14 @@ impl Control {
         put_back.order();
         let mut misled = self.misled.requested(now);
         misled.order();
-        let mut unreachable: Vec<MemberId> = self.broken.keys().chain(&put_back).copied().collect();
+        let mut unreachable: Vec<MemberId> =
+            self.detector.unreachable().chain(put_back.iter().copied()).collect();
         if self.folder.state() != Folder::Unchecked {
             unreachable.extend_from_slice(&unchecked);
         }
         unreachable.order();
         unreachable.dedup();
-        let (topology, me, returns) = (current.topology.clone(), current.me, self.returns);
+        let (topology, me, returns) = (current.topology.clone(), current.me, self.detector.returns());
         let is_starting = self.inheritance.is_some() || self.folder.awaits_switch();
         let mut view = ClusterView {
             view: View {
@@ -672,12 +777,12 @@ impl Control {
                 me,
                 liveness,
                 unreachable,
-                clocks_ahead: self.clocks.too_far_ahead(),
+                clocks_ahead: self.detector.clocks().too_far_ahead(),
                 returns,
             },
             extension: current.extension.clone(),
-            clocks: self.clocks.offsets_ms().collect(),
-            round_trips: self.round_trips.of_far_members().collect(),
+            clocks: self.detector.clocks().offsets_ms().collect(),
+            round_trips: self.detector.round_trips().of_far_members().collect(),
             folder: match (self.conflict_verdict(), self.folder.state()) {
                 (None, Folder::Current) if is_starting => Folder::Unchecked,
                 (verdict, folder) => verdict.unwrap_or(folder),
@@ -688,10 +793,10 @@ impl Control {
             misled,
             emptied: self.admission.emptied(now, &current.topology),
             unreached: self.admission.unreached(now),
-            behind: self.suspicions.before(self.arrivals.overdue),
+            behind: self.detector.suspicions().before(self.arrivals.overdue()),
             comparison: self.away.comparison(),
         };
-        let now = Now { mono: now, wall: self.wall };
+        let now = self.time(now);
         if !view.clocks_ahead.is_empty() && view.own_clock_error_ms(now).is_some() {
             view.view.clocks_ahead.clear(); // It is this node's clock that is behind.
         }
@@ -702,38 +807,38 @@ impl Control {
             self.out.outputs.push_back(Output::View(view));
         }
     }
+
     /// The newest topology that this node has, in force or not yet.
     fn newest_epoch(&self, current: &Current) -> Epoch {
         self.learned.as_ref().map_or(current.topology.epoch, |learned| learned.topology.epoch)
     }
+
+    /// Pairs a monotonic time with the latest reading of the wall clock.
+    fn time(&self, mono: Micros) -> Now {
+        Now { mono, wall: self.wall }
+    }
+
     fn refuse(&mut self, reason: String) {
         self.refused = Some(reason.clone());
         self.join_at = None;
         self.out.notice(Notice::Refused(reason));
     }
+
     fn next_due(&self) -> Option<Micros> {
         if self.refused.is_some() {
             return None;
         }
         let mut due: Vec<Micros> = [self.join_at, self.durable.wake_at()].into_iter().flatten().collect();
         if let Some(current) = &self.current {
-            due.push(self.prober.wake_at());
-            due.extend(self.suspicions.wake_at());
+            due.push(self.detector.wake_at());
             due.extend(self.folder.wake_at());
-            due.extend(self.introductions_due());
+            due.extend(self.introductions.wake_at(self.now, &self.folder, &self.detector));
             due.extend(self.fetcher.wake_at(self.newest_epoch(current)));
             due.extend(self.reports.wake_at());
             due.extend(self.proposer.wake_at());
             due.extend(self.schedule.wake_at(self.proposer.is_busy()));
         }
         due.into_iter().min()
-    }
-    /// The hash by which a topology is known.
-    fn hash_of(bytes: &[u8]) -> u64 {
-        checksum(bytes)
-    }
-    fn event(&mut self, now: Micros, kind: Kind, payload: &[u32]) {
-        self.out.event(now, kind, payload);
     }
 }
 

@@ -1,12 +1,16 @@
-//! Follows a new node from its request until it owns a partition: calls it at its address, and calls its join off if it dies.
+//! Follows a new node from its request until it owns a partition: notes whether it is reached, and calls its
+//! join off if it dies.
 //!
-//! A member is a *newcomer* until it owns its first partition. It is no fallback, and each write that it holds also had a
-//! quorum of the old owners. So the cluster can go on without it. Its folder is left as it is.
+//! A member is a *newcomer* until it owns its first partition. It is no fallback, and each write that it
+//! holds also had a quorum of the old owners. So the cluster can go on without it. Its folder is left as it
+//! is.
 
+use super::decided::Current;
 use super::evolution::{Requests, lose_data};
-use super::{Control, Current, Notice};
+use super::outbox::Outbox;
+use super::output::Notice;
+use super::suspicions::Suspicions;
 use crate::base::{Bug, MemberId, Micros, VecMap};
-use crate::message::{ControlMessage, JoinRequest};
 use crate::ring::{Liveness, Member, Topology};
 use alloc::{format, string::String, vec::Vec};
 
@@ -19,67 +23,63 @@ const CALLED_WITHIN: Micros = Micros::from_secs(2);
 #[derive(Debug, Clone, Default)]
 pub(super) struct Joins {
     /// When a member last reached this node at its address.
-    pub called_at: Option<Micros>,
+    called_at: Option<Micros>,
     /// Newcomers that are down, and since when.
     down_since: VecMap<MemberId, Micros>,
-    /// Those of them whose time is over.
-    pub dead: Vec<MemberId>,
+    /// The newcomers that have been down for [`CALL_OFF_SECONDS`].
+    dead: Vec<MemberId>,
 }
 
-impl Control {
-    /// Whether this node asks to join, and no member has reached it at its address lately.
-    pub fn is_uncalled(&self) -> bool {
-        self.join_at.is_some()
-            && self.learned.is_none()
-            && self.joins.called_at.is_none_or(|at| self.now.since(at) > CALLED_WITHIN)
+impl Joins {
+    /// Notes that a member has reached this node at its address.
+    pub fn on_called(&mut self, now: Micros) {
+        self.called_at = Some(now);
     }
-    /// Asks for the name and the store behind the address of a node that waits to be admitted.
-    pub(super) fn call_back(&mut self, now: Micros, request: &JoinRequest) {
-        let Some(call) = self.admission.call(now, request) else { return };
-        let JoinRequest { name, peer, .. } = request;
-        if call.is_newly_unreached {
-            self.out.notice(Notice::JoinerUnreached { name: name.clone(), peer: peer.clone() });
-        }
-        self.write_to(
-            peer.clone(),
-            ControlMessage::Who { nonce: call.nonce, reply_to: self.config.peer.clone() },
-        );
+
+    /// Whether no member has reached this node at its address lately.
+    pub fn is_uncalled(&self, now: Micros) -> bool {
+        self.called_at.is_none_or(|at| now.since(at) > CALLED_WITHIN)
     }
-    /// Notes which newcomers are down, and looks at what there is to decide when the time of one is over.
-    pub(super) fn watch_newcomers(&mut self, now: Micros) {
-        let Some(Current { topology, extension, .. }) = &self.current else { return };
+
+    /// The newcomers that have been down long enough for their join to be called off.
+    pub fn dead(&self) -> &[MemberId] {
+        &self.dead
+    }
+
+    /// Notes which newcomers are down. Returns whether [`Joins::dead`] has changed.
+    pub fn watch(&mut self, now: Micros, current: &Current, suspicions: &Suspicions) -> bool {
+        let Current { topology, extension, .. } = current;
         // A lone member finds no second reporter if all its newcomers die.
         let is_alone = topology.members.len() == extension.newcomers.len() + 1;
         let is_down = |id: &MemberId| {
-            self.suspicions.is_down(*id)
-                || (is_alone && self.suspicions.liveness_of(now, *id) != Liveness::Up)
+            suspicions.is_down(*id) || (is_alone && suspicions.liveness_of(now, *id) != Liveness::Up)
         };
         let mut down: Vec<MemberId> = extension.newcomers.iter().copied().filter(is_down).collect();
-        let since = &mut self.joins.down_since;
+        let since = &mut self.down_since;
         since.retain(|id, _| down.contains(id));
         down.retain(|id| now.since(*since.entry(*id).or_insert(now)) >= Micros::from_secs(CALL_OFF_SECONDS));
-        if down != self.joins.dead {
-            self.joins.dead = down;
-            self.schedule.look_again(now);
+        let has_changed = down != self.dead;
+        self.dead = down;
+        has_changed
+    }
+
+    /// Tells the operator of the dead newcomers that `topology` has and `next` no longer has.
+    pub fn report_called_off(&self, topology: &Topology, next: &Topology, out: &mut Outbox) {
+        for member in &topology.members {
+            if self.down_since.contains_key(&member.id) && next.member(member.id).is_none() {
+                out.notice(Notice::JoinCalledOff(member.name.clone()));
+            }
         }
     }
-    /// Tells the operator of the dead newcomers that `next` no longer has.
-    pub(super) fn note_called_off(&mut self, next: &Topology) {
-        let members = self.current.iter().flat_map(|current| &current.topology.members);
-        for member in members.filter(|member| {
-            self.joins.down_since.contains_key(&member.id) && next.member(member.id).is_none()
-        }) {
-            self.out.notice(Notice::JoinCalledOff(member.name.clone()));
-        }
-    }
-    /// Adds the likely cause to the reason why this node is no member any more, if it was a newcomer.
-    pub(super) fn explain_call_off(&self, reason: String) -> String {
-        match self.current.as_ref().is_some_and(|current| current.extension.newcomers.contains(&current.me)) {
-            true => format!(
-                "{reason} (it was still joining, and a join is called off when the node is down for {CALL_OFF_SECONDS} s)"
-            ),
-            false => reason,
-        }
+}
+
+/// Adds the likely cause to the reason why this node is no member any more, if it was a newcomer.
+pub(super) fn explain_call_off(current: Option<&Current>, reason: String) -> String {
+    match current.is_some_and(|current| current.extension.newcomers.contains(&current.me)) {
+        true => format!(
+            "{reason} (it was still joining, and a join is called off when the node is down for {CALL_OFF_SECONDS} s)"
+        ),
+        false => reason,
     }
 }
 
@@ -91,8 +91,10 @@ impl Requests<'_> {
         dead.filter(|_| self.can_spare_newcomers(topology) && !self.sabotage.is(Bug::JoinNeverCalledOff))
             .collect()
     }
-    /// A newcomer may have the last copy of a write if W other members are missing. And without it, a member that is leaving
-    /// may leave fewer copies than its operator has agreed to. In both cases an operator decides.
+
+    /// A newcomer may have the last copy of a write if W other members are missing. And without it, a member
+    /// that is leaving may leave fewer copies than its operator has agreed to. In both cases an operator
+    /// decides.
     fn can_spare_newcomers(&self, topology: &Topology) -> bool {
         let others =
             || topology.members.iter().filter(|member| !self.extension.newcomers.contains(&member.id));
@@ -104,6 +106,7 @@ impl Requests<'_> {
             && self.extension.merging.is_empty()
             && self.put_back.is_empty()
     }
+
     /// The newcomers of `next`, which follows `topology`.
     pub(super) fn next_newcomers(&self, next: &Topology, topology: &Topology) -> Vec<MemberId> {
         let is_new = |id: &MemberId| topology.member(*id).is_none() || self.extension.newcomers.contains(id);

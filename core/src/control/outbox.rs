@@ -1,7 +1,7 @@
 //! Collects what the parts of the control plane want to send, to tell the operator, and to record as events. `Control`
 //! then adds a header to each message and hands it out.
 
-use super::{Notice, Output};
+use super::output::{Notice, Output};
 use crate::base::trace::{Kind, Trace};
 use crate::base::{MemberId, Micros};
 use crate::message::Word;

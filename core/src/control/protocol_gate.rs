@@ -8,14 +8,26 @@
 //! A hello still counts when its member is down, since the older build no longer opens that folder. Hellos
 //! are neither stored nor passed on. Any one member that has heard all of them proposes the raise.
 
-use super::Greeted;
 use crate::base::{MemberId, Micros, VecSet};
+use crate::message::Protocols;
 use crate::ring::{Extension, Topology};
 use alloc::vec::Vec;
 
+/// The least that each decision notes as [`Extension::protocol`]. A majority may do that for all, because no
+/// older node is listened to. A newer protocol needs all members: see [`ProtocolGate`].
+pub(super) const PROTOCOL: u16 = Protocols::ALL.oldest;
 /// How long a drained member of the older release gets to learn that it has left. It learns that only by
 /// asking, and after the raise nobody would answer.
 const FAREWELL: Micros = Micros::from_secs(5);
+
+/// What a member has said in the hello of a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Greeted {
+    /// The random number of its data folder.
+    pub store: u64,
+    /// The protocols that it speaks.
+    pub protocols: Protocols,
+}
 
 #[derive(Debug, Clone)]
 pub(super) struct ProtocolGate {
@@ -96,7 +108,6 @@ impl ProtocolGate {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::message::Protocols;
     use crate::ring::fixture;
 
     const NOW: Micros = Micros::from_secs(1);

@@ -4,8 +4,8 @@
 //! A partition is *at risk* when a majority of its owners has lost its data at the same time, or when a journal of it has forked. Its
 //! strong keys are then refused, and an owner that still has an old copy keeps it. Accepting the loss merges such copies as they are.
 
-use super::PROTOCOL;
 use super::evolution::{Requests, lose_data, partitions};
+use super::protocol_gate::PROTOCOL;
 use super::reports::Subject;
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId};
 use crate::ring::{Extension, Member, PartitionState, PutBack, Topology};

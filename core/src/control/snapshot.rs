@@ -1,8 +1,10 @@
 //! The control plane as status pages show it: members and their liveness, epoch, voters, and partitions on the move.
 
+use super::decided::Current;
+use super::detector::Detector;
 use super::suspicions::Suspected;
-use crate::base::{Epoch, MemberId};
-use crate::ring::Liveness;
+use crate::base::{Epoch, MemberId, Micros};
+use crate::ring::{Liveness, Member, PartitionState};
 use alloc::{string::String, vec::Vec};
 use serde::Serialize;
 
@@ -75,53 +77,35 @@ pub struct MemberSnapshot {
     pub partition_count: u32,
 }
 
-impl super::Control {
-    /// A picture of it.
-    pub fn snapshot(&self) -> Snapshot {
-        let topology = self.current.as_ref().map(|current| &current.topology);
-        let me = self.current.as_ref().map(|current| current.me);
-        let partitions = || topology.into_iter().flat_map(|topology| &topology.partitions);
-        let member = |member: &crate::ring::Member| {
-            let id = member.id;
-            let held = |state: &&crate::ring::PartitionState| state.owners.contains(&id);
-            let partition_count = partitions().filter(held).count() as u32;
-            let is_me = Some(id) == me;
-            MemberSnapshot {
-                id,
-                name: member.name.clone(),
-                listen: member.listen.clone(),
-                admin: member.admin.clone(),
-                peer: member.peer.clone(),
-                liveness: self.suspicions.liveness_of(self.now, id),
-                is_unreachable: self.broken.contains_key(&id),
-                refilling: member.refilling,
-                joining: partition_count == 0 && !member.leaving,
-                incarnation: if is_me { self.incarnation } else { self.suspicions.incarnation_of(id) },
-                epoch: match topology {
-                    Some(topology) if is_me => topology.epoch,
-                    _ => self.suspicions.epoch_of(id),
-                },
-                heard_ms_ago: self.suspicions.heard_at(id).map(|at| self.now.since(at).as_millis()),
-                clock_ahead_ms: if is_me { Some(0) } else { self.clocks.ahead_ms(id) },
-                suspected_by: self.suspicions.lines(self.now, id),
-                down_by: self.suspicions.down_by(id).to_vec(),
-                partition_count,
-            }
-        };
-        Snapshot {
-            epoch: topology.map_or(Epoch(0), |topology| topology.epoch),
-            lineage: topology.map_or(0, |topology| topology.lineage),
-            me,
-            name: self.config.name.clone(),
-            incarnation: self.incarnation,
-            health_score: self.prober.health(),
-            members: topology.map_or_else(Vec::new, |topology| topology.members.iter().map(member).collect()),
-            joining: self.admission.names().map(String::from).collect(),
-            voters: self.current.as_ref().map_or_else(Vec::new, |it| it.extension.voters_of(&it.topology)),
-            protocol_waits_for: self.gate.awaited().collect(),
-            moving_count: partitions().filter(|state| !state.next.is_empty()).count() as u32,
-            releasing_count: partitions().filter(|state| !state.releasing.is_empty()).count() as u32,
-            refused: self.refused.clone(),
+impl MemberSnapshot {
+    pub(super) fn new(
+        now: Micros,
+        member: &Member,
+        current: &Current,
+        detector: &Detector,
+    ) -> MemberSnapshot {
+        let (topology, me, suspicions) = (&current.topology, current.me, detector.suspicions());
+        let id = member.id;
+        let held = |state: &&PartitionState| state.owners.contains(&id);
+        let partition_count = topology.partitions.iter().filter(held).count() as u32;
+        let is_me = id == me;
+        MemberSnapshot {
+            id,
+            name: member.name.clone(),
+            listen: member.listen.clone(),
+            admin: member.admin.clone(),
+            peer: member.peer.clone(),
+            liveness: suspicions.liveness_of(now, id),
+            is_unreachable: detector.is_unreachable(id),
+            refilling: member.refilling,
+            joining: partition_count == 0 && !member.leaving,
+            incarnation: if is_me { detector.incarnation() } else { suspicions.incarnation_of(id) },
+            epoch: if is_me { topology.epoch } else { suspicions.epoch_of(id) },
+            heard_ms_ago: suspicions.heard_at(id).map(|at| now.since(at).as_millis()),
+            clock_ahead_ms: if is_me { Some(0) } else { detector.clocks().ahead_ms(id) },
+            suspected_by: suspicions.lines(now, id),
+            down_by: suspicions.down_by(id).to_vec(),
+            partition_count,
         }
     }
 }

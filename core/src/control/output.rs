@@ -1,81 +1,10 @@
-//! Inputs and outputs of the control plane, and the notices that it has for the operator.
+//! Outputs of the control plane, and the notices that it has for the operator.
 
-use super::{Assignment, Departure, KeyspaceRequest, UsersRequest};
-use crate::base::{Epoch, MemberId, PartitionId};
-use crate::message::{ControlMessage, Protocols};
-use crate::ring::{ClusterView, Conflict, Report};
+use crate::base::{Epoch, MemberId};
+use crate::message::ControlMessage;
+use crate::ring::{ClusterView, Conflict};
 use alloc::{string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
-
-/// What happened.
-#[derive(Debug, Clone)]
-pub enum Input {
-    /// A message came. `from` is `None` when the sender is no member as far as this node knows.
-    Message {
-        /// Who sent it.
-        from: Option<MemberId>,
-        /// What it says.
-        message: ControlMessage,
-    },
-    /// A shard of this node says something about a partition.
-    Report(Report),
-    /// What was to be kept under this ticket is durable.
-    Persisted(u64),
-    /// The connection to a member works, or broke or was refused.
-    Link {
-        /// Whose.
-        member: MemberId,
-        /// What its hello has said, if it works.
-        up: Option<Greeted>,
-    },
-    /// A message named a newer epoch than this node knows.
-    SawEpoch {
-        /// Who sent it.
-        from: MemberId,
-        /// Which epoch.
-        epoch: Epoch,
-    },
-    /// An operator requests that a member leaves. To be repeated until the topology shows it.
-    Depart(Departure),
-    /// An operator requests this of a member. To be repeated likewise.
-    Assign(Assignment),
-    /// An operator requests that a keyspace has these settings. To be repeated likewise.
-    /// It was built from the settings of that epoch, and is dropped once those change, so it undoes nothing.
-    AlterKeyspace(Epoch, KeyspaceRequest),
-    /// An operator changes the users. To be repeated likewise; replaces this node's earlier request.
-    SetUsers(UsersRequest),
-    /// A client sets the classes of keyspace events. To be repeated likewise. It holds only in that epoch, so it undoes no later change.
-    SetKeyspaceEvents(Epoch, u16),
-    /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
-    AcceptLoss,
-    /// A shard of this node has written data.
-    Written,
-    /// The members have compared a group of partitions, as [`ClusterView::comparison`] asked.
-    Compared {
-        /// Of the request.
-        number: u64,
-        /// Which group.
-        group: u8,
-    },
-    /// A journal of this partition has forked.
-    Forked {
-        /// Which.
-        partition: PartitionId,
-        /// Its `since` when that was found.
-        since: Epoch,
-    },
-    /// Time passed.
-    Wake,
-}
-
-/// What a member has said in the hello of a connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Greeted {
-    /// The random number of its data folder.
-    pub store: u64,
-    /// The protocols that it speaks.
-    pub protocols: Protocols,
-}
 
 /// Whom a message is for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,7 +27,7 @@ pub enum Output {
         /// What.
         message: ControlMessage,
     },
-    /// Keep these bytes under `slot`, in place of what was there, and say [`Input::Persisted`] when they are durable.
+    /// Keep these bytes under `slot`, in place of what was there, and say `Input::Persisted` when they are durable.
     Persist {
         /// Comes back.
         ticket: u64,

@@ -1,0 +1,73 @@
+//! Inputs of the control plane.
+
+use super::assignment::Assignment;
+use super::departure::Departure;
+use super::keyspaces::KeyspaceRequest;
+use super::protocol_gate::Greeted;
+use super::users::UsersRequest;
+use crate::base::{Epoch, MemberId, PartitionId};
+use crate::message::ControlMessage;
+use crate::ring::Report;
+
+/// What happened.
+#[derive(Debug, Clone)]
+pub enum Input {
+    /// A message came. `from` is `None` when the sender is no member as far as this node knows.
+    Message {
+        /// Who sent it.
+        from: Option<MemberId>,
+        /// What it says.
+        message: ControlMessage,
+    },
+    /// A shard of this node says something about a partition.
+    Report(Report),
+    /// What was to be kept under this ticket is durable.
+    Persisted(u64),
+    /// The connection to a member works, or broke or was refused.
+    Link {
+        /// Whose.
+        member: MemberId,
+        /// What its hello has said, if it works.
+        up: Option<Greeted>,
+    },
+    /// A message named a newer epoch than this node knows.
+    SawEpoch {
+        /// Who sent it.
+        from: MemberId,
+        /// Which epoch.
+        epoch: Epoch,
+    },
+    /// An operator requests that a member leaves. To be repeated until the topology shows it.
+    Depart(Departure),
+    /// An operator requests this of a member. To be repeated likewise.
+    Assign(Assignment),
+    /// An operator requests that a keyspace has these settings. To be repeated likewise.
+    /// It was built from the settings of that epoch, and is dropped once those change, so it undoes nothing.
+    AlterKeyspace(Epoch, KeyspaceRequest),
+    /// An operator changes the users. To be repeated likewise; replaces this node's earlier request.
+    SetUsers(UsersRequest),
+    /// A client sets the classes of keyspace events. To be repeated likewise. It holds only in that epoch, so
+    /// it undoes no later change.
+    SetKeyspaceEvents(Epoch, u16),
+    /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
+    AcceptLoss,
+    /// A shard of this node has written data.
+    Written,
+    /// The members have compared a group of partitions, as
+    /// [`comparison`](crate::ring::ClusterView::comparison) asked.
+    Compared {
+        /// Of the request.
+        number: u64,
+        /// Which group.
+        group: u8,
+    },
+    /// A journal of this partition has forked.
+    Forked {
+        /// Which.
+        partition: PartitionId,
+        /// Its `since` when that was found.
+        since: Epoch,
+    },
+    /// Time passed.
+    Wake,
+}
