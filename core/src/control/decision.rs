@@ -6,18 +6,20 @@
 //! and a register of the members decides it, with `acceptor` as this node's vote. A decided topology is in
 //! force here once it is durable.
 
-use super::acceptor::TopologyAcceptor;
-use super::away::Candidate;
-use super::decided::{Current, Learned, ancestry, decoded, encoded, hash_of, number_in};
+use super::consensus::acceptor::TopologyAcceptor;
+use super::consensus::decided::{Current, Learned, ancestry, decoded, encoded, hash_of, number_in};
+use super::consensus::proposer::ask;
 use super::durable_state::{SLOT_FORMER_TOPOLOGY, SLOT_TOPOLOGY};
-use super::evolution::{self, Requests};
-use super::founding::is_succeeded_by;
-use super::inheritance::Inheritance;
-use super::newcomers::explain_call_off;
-use super::proposer::ask;
-use super::reports::{Reports, Subject, holds};
-use super::schedule::Schedule;
-use super::{Control, Departure, Leave, Notice, Start, admission, introductions};
+use super::planning::admission;
+use super::planning::away::Candidate;
+use super::planning::evolution::{self, Requests};
+use super::planning::inheritance::Inheritance;
+use super::planning::newcomers::explain_call_off;
+use super::planning::reports::{Reports, Subject, holds};
+use super::planning::schedule::Schedule;
+use super::recovery::founding::is_succeeded_by;
+use super::recovery::introductions;
+use super::{Control, Departure, Leave, Notice, Start};
 use crate::base::trace::{Kind, split};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
 use crate::message::{Ballot, ControlMessage, Expected, Header, Introduction, JoinRequest, Trust, Word};

@@ -1,10 +1,10 @@
 //! Inputs of the control plane.
 
-use super::assignment::Assignment;
-use super::departure::Departure;
-use super::keyspaces::KeyspaceRequest;
-use super::protocol_gate::Greeted;
-use super::users::UsersRequest;
+use super::planning::assignment::Assignment;
+use super::planning::departure::Departure;
+use super::planning::keyspaces::KeyspaceRequest;
+use super::planning::protocol_gate::Greeted;
+use super::planning::users::UsersRequest;
 use crate::base::{Epoch, MemberId, PartitionId};
 use crate::message::ControlMessage;
 use crate::ring::Report;

@@ -5,123 +5,87 @@
 //! [`Kept`].
 //!
 //! ```text
-//!            reports ─▶ reports ─┐                         ┌─▶ View
-//!   joins ─▶ admission ──────────┼─▶ evolution ─▶ register ┤
-//! requests ▶ departure ──────────┤                         │
-//!   probes ─▶ prober ─▶ ledger ──┘                         └─▶ fetched by all others
+//!   probes ─▶ detection ─┐                         ┌─▶ View
+//!    joins ──────────────┼─▶ planning ─▶ consensus ┤
+//! requests ──────────────┤                         └─▶ fetched by all others
+//!   starts ─▶ recovery ──┘
 //! ```
 //!
-//! The vote itself is a [`register`](crate::register), a layer below.
+//! Each line of this list imports only those before it, which `tests/tidy` checks:
 //!
-//! [`Control`] routes: it passes each input to the part that decides about it, then turns what the parts want
-//! into outputs. Most parts are small machines that know nothing of each other; `decision` is a second `impl
-//! Control` block that connects them. In reading order:
+//! - `config`, `output`, `outbox` and `durable_state` are shared by all parts;
+//! - `detection` finds out which members answer;
+//! - `consensus` votes on the next topology, and holds the decided one;
+//! - `planning` collects requests, and computes the next topology from them;
+//! - `recovery` finds old copies of folders and forked clusters, and founds a cluster from survivors;
+//! - `input`, `snapshot` and `spread` are what the driver hands in and reads.
 //!
-//! - `config`, `input`, `output` and `snapshot` are the values that go in and out;
-//! - `first_start` says whether a node without a cluster may begin one;
-//! - `detector` takes in what members say, `prober` and `suspicions` detect failures, `clocks` compares wall clocks;
-//! - `folder_check` finds out whether this node runs on an old copy of its folder, by the record in `starts`;
-//! - `introductions` finds out who runs at the address of a silent member, and `conflicts` keeps those that contradict this node;
-//! - `decision` leads from a request to a topology in force, with `admission` (who may join), `departure` (who may leave),
-//!   `assignment` (zones, and who takes whose place), `keyspaces` (their settings), `users`, `loss` (what is at stake),
-//!   `newcomers` (joins that cannot finish), `voter_list` (who votes),
-//!   `protocol_gate` (when all members speak the newest protocol), `spread` (when a setting holds),
-//!   `repeated` (requests of operators), `reports` (what shards say),
-//!   `away` (whether a member's data can be done without), `evolution` and `safeguards` (the next topology and its extension),
-//!   `schedule` (when to propose it) and `acceptor` (this node's vote);
-//! - `durable_state` waits for the disk, `behind` notices that it waits too long, `fetcher` gets a topology that this node missed,
-//!   `outbox` collects outputs, and `founding` starts a new cluster from surviving members, with the
-//!   `inheritance` of those that know later settings.
+//! [`Control`] stands above them and routes: it passes each input to the part that decides about it, then
+//! turns what the parts want into outputs. This file has its inputs and outputs, and `decision` leads from a
+//! request to a topology in force.
 
 mod config;
-mod input;
-mod output;
-mod snapshot;
-
-mod clocks;
-mod conflicts;
-mod detector;
-mod first_start;
-mod folder_check;
-mod introductions;
-mod prober;
-mod starts;
-mod suspicions;
-
-mod acceptor;
-mod admission;
-mod assignment;
-mod away;
-mod decided;
-mod decision;
-mod departure;
-mod evolution;
-mod keyspaces;
-mod loss;
-mod newcomers;
-mod proposer;
-mod protocol_gate;
-mod repeated;
-mod reports;
-mod round_trips;
-mod safeguards;
-mod schedule;
-mod spread;
-mod users;
-mod voter_list;
-
-mod behind;
 mod durable_state;
-mod fetcher;
-mod founding;
-mod inheritance;
 mod outbox;
-#[cfg(feature = "std")]
-mod restored;
+mod output;
 
-pub use assignment::{Assigned, Assignment};
+mod detection;
+
+mod consensus;
+
+mod planning;
+
+mod recovery;
+
+mod input;
+mod snapshot;
+mod spread;
+
+mod decision;
+
 pub use config::{Birth, Config, Start};
-pub use departure::{Departure, DeparturePlan, Leave, Obstacle};
-pub use first_start::FirstStart;
-pub use founding::{Founding, FoundingError};
+pub use detection::suspicions::{REPORTERS_NEEDED, Suspected};
 pub use input::Input;
-pub use keyspaces::{KEYSPACE_COUNT_MAX, KeyspaceRequest};
-pub use loss::{Dropped, Histories, Loss};
-pub use newcomers::CALL_OFF_SECONDS;
 pub use output::{Destination, Notice, Output};
-pub use protocol_gate::Greeted;
+pub use planning::assignment::{Assigned, Assignment};
+pub use planning::departure::{Departure, DeparturePlan, Leave, Obstacle};
+pub use planning::keyspaces::{KEYSPACE_COUNT_MAX, KeyspaceRequest};
+pub use planning::newcomers::CALL_OFF_SECONDS;
+pub use planning::protocol_gate::Greeted;
+pub use planning::users::UsersRequest;
+pub use recovery::first_start::FirstStart;
+pub use recovery::founding::{Founding, FoundingError};
+pub use recovery::loss::{Dropped, Histories, Loss};
 pub use snapshot::{MemberSnapshot, Snapshot};
 pub use spread::Spread;
-pub use suspicions::{REPORTERS_NEEDED, Suspected};
-pub use users::UsersRequest;
 
 use crate::base::{Bug, Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader};
 use crate::message::{ControlMessage, Header, JoinRequest, Word};
 use crate::register::{Answer, Proposal, Proposer};
 use crate::ring::{ClusterView, Folder, Liveness, Report, Topology, View, fence};
-use acceptor::TopologyAcceptor;
-use admission::Admission;
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
-use away::AwayCheck;
-use behind::Arrivals;
 use bytes::Bytes;
-use conflicts::Conflicts;
-use decided::{Current, Learned, encoded, number_in};
-use detector::Detector;
+use consensus::acceptor::TopologyAcceptor;
+use consensus::behind::Arrivals;
+use consensus::decided::{Current, Learned, encoded, number_in};
+use consensus::fetcher::Fetcher;
+use detection::detector::Detector;
 use durable_state::{
     DurableState, SLOT_ACCEPTOR, SLOT_FORMER_TOPOLOGY, SLOT_INCARNATION, SLOT_STARTS, SLOT_TOPOLOGY, Wanted,
 };
-use fetcher::Fetcher;
-use folder_check::FolderCheck;
-use inheritance::Inheritance;
-use introductions::Introductions;
-use newcomers::Joins;
 use outbox::Outbox;
-use protocol_gate::ProtocolGate;
-use repeated::Repeated;
-use reports::Reports;
-use schedule::Schedule;
-use starts::Starts;
+use planning::admission::Admission;
+use planning::away::AwayCheck;
+use planning::inheritance::Inheritance;
+use planning::newcomers::Joins;
+use planning::protocol_gate::ProtocolGate;
+use planning::repeated::Repeated;
+use planning::reports::Reports;
+use planning::schedule::Schedule;
+use recovery::conflicts::Conflicts;
+use recovery::folder_check::FolderCheck;
+use recovery::introductions::Introductions;
+use recovery::starts::Starts;
 
 /// The shortest pause of a proposer after a higher ballot has displaced it.
 const PROPOSER_PAUSE: Micros = Micros::from_millis(60);
@@ -285,7 +249,7 @@ impl Control {
         lineage: u64,
         keep: &[String],
     ) -> Result<Founding, FoundingError> {
-        founding::found(kept, store, lineage, keep)
+        recovery::founding::found(kept, store, lineage, keep)
     }
 
     /// Computes the durable state of the first node of a cluster that is restored from a backup. `old` and
@@ -297,13 +261,13 @@ impl Control {
         store: u64,
         lineage: u64,
     ) -> Result<Kept, crate::ring::TopologyError> {
-        restored::first_state(old, extension, store, lineage)
+        recovery::restored::first_state(old, extension, store, lineage)
     }
 
     /// Fills in this node's name and addresses if `kept` holds a restored topology, and says whether it does.
     #[cfg(feature = "std")]
     pub fn name_restored(kept: &mut Kept, config: &Config) -> bool {
-        restored::fill_in_name(kept, config)
+        recovery::restored::fill_in_name(kept, config)
     }
 
     /// Continues from the durable state of an earlier run.

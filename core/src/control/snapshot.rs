@@ -1,8 +1,8 @@
 //! The control plane as status pages show it: members and their liveness, epoch, voters, and partitions on the move.
 
-use super::decided::Current;
-use super::detector::Detector;
-use super::suspicions::Suspected;
+use super::consensus::decided::Current;
+use super::detection::detector::Detector;
+use super::detection::suspicions::Suspected;
 use crate::base::{Epoch, MemberId, Micros};
 use crate::ring::{Liveness, Member, PartitionState};
 use alloc::{string::String, vec::Vec};

@@ -1,7 +1,7 @@
 //! Admission: refuses requests that a shard must not take, and keeps all input from a shard whose data cannot be trusted.
 //!
 //! After a start, requests and messages wait here for a moment, until the control plane has compared the data folder with
-//! what the other members know of it (`control/folder_check.rs`). A folder that is an old copy serves nothing.
+//! what the other members know of it (`control/recovery/folder_check.rs`). A folder that is an old copy serves nothing.
 
 use super::client::{Op, Refusal, Request, RequestId};
 use super::context::Context;

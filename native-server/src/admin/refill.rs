@@ -4,7 +4,7 @@
 //!   not matter which of them runs. A restart begins to count anew;
 //! - the others refill this node if its disk returned damaged data and no other's did, once in the life of a process.
 //!
-//! The control plane decides whether a member can be marked away without risk (`control/away.rs` in the core).
+//! The control plane decides whether a member can be marked away without risk (`control/planning/away.rs` in the core).
 
 use super::Admin;
 use super::status::Local;

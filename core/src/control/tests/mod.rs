@@ -1,4 +1,5 @@
-//! Tests of several control planes together, without data. `world` is the small cluster that the others run in.
+//! Tests of several control planes together, without data. `world` is the small cluster that the others run
+//! in.
 
 mod faults;
 mod forming;

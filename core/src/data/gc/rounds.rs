@@ -24,7 +24,7 @@
 //!
 //! A *repair round* has only the steps `Home` and `Agree`, and leaves out one member that is down. In its `Home` the
 //! owners of journals catch up with each other too, for trees do not cover those. Afterwards the other owners have all of that
-//! member's writes, and it can be marked away (`control/away.rs`).
+//! member's writes, and it can be marked away (`control/planning/away.rs`).
 
 use crate::base::{Bug, Epoch, MemberId, Members, Micros, PartitionId, ShardIndex, VecMap};
 use crate::data::context::{Context, Envelope};

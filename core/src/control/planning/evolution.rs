@@ -1,0 +1,551 @@
+//! Computes the next topology from the one in force and from what members request: a pure function.
+//!
+//! ```text
+//! Stable(old) ── join ──▶ Joint(old, next) ── all ready ──▶ Stable(next), old releasing ── handed over ──▶ Stable(next)
+//! ```
+//!
+//! A member that leaves goes the same way: its partitions move to others. One that hands over itself (`drain`) is
+//! *releasing* every partition, for it may hold hints of any. Once no partition names it, it is a member no more.
+//!
+//! It knows no ballots, no messages and no time. Its result counts only if the register decides it.
+
+use super::assignment::{Assigned, Assignment};
+use super::departure::{Departure, Leave, loss_obstacle};
+use super::inheritance::Inheritance;
+use super::keyspaces::KeyspaceRequest;
+use super::newcomers::call_off;
+use super::reports::{Reports, Subject, holds};
+use super::safeguards::extend;
+use super::users::UsersRequest;
+use crate::base::{Bug, Epoch, KeyspaceId, MemberId, Order, PartitionId, Sabotage};
+use crate::message::JoinRequest;
+use crate::ring::{Extension, Former, Member, PartitionState, Topology, claim, fence};
+use alloc::vec::Vec;
+
+/// Most members of a cluster.
+pub(crate) const MEMBER_COUNT_MAX: usize = 1_000;
+
+/// What members request and what is known, as seen by the one who would propose.
+pub(crate) struct Requests<'a> {
+    /// Who may come in, or come back: their claims to their names have been looked into.
+    pub joins: &'a [JoinRequest],
+    /// Members that an operator wants to leave the cluster.
+    pub departures: &'a [Departure],
+    /// Zones and replacements that operators ask for.
+    pub assignments: &'a [Assignment],
+    /// What they ask of keyspaces.
+    pub keyspaces: &'a [KeyspaceRequest],
+    /// What they ask of users.
+    pub users: &'a [UsersRequest],
+    /// The classes of keyspace events that a client asks for.
+    pub keyspace_events: Option<u16>,
+    /// What shards have said.
+    pub reports: &'a Reports,
+    /// By member, sorted: the epoch that it is known to have adopted; `None` if it is Down.
+    pub adopted: &'a [(MemberId, Option<Epoch>)],
+    /// Members that have been Down long enough to be replaced without their data.
+    pub long_down: &'a [MemberId],
+    /// Newcomers that have been down long enough for their join to be called off.
+    pub dead_newcomers: &'a [MemberId],
+    /// The extension of the topology in force.
+    pub extension: &'a Extension,
+    /// A member that is down, and whose writes are all on the other owners.
+    pub redundant: Option<MemberId>,
+    /// Members that run on old copies of their folders, each with the start in which it found that out.
+    pub put_back: &'a [(MemberId, u64)],
+    /// The members that have worked with those.
+    pub misled: &'a [MemberId],
+    /// Partitions of which a journal has forked, and that are not at risk yet.
+    pub forked: &'a [PartitionId],
+    /// An operator accepts that acknowledged writes may be lost.
+    pub accepts_loss: bool,
+    /// Later settings than those that the recovered cluster has.
+    pub inheritance: Option<&'a Inheritance>,
+    /// A newer peer protocol that all members speak.
+    pub raise: Option<u16>,
+    /// Which bug is built in.
+    pub sabotage: Sabotage,
+}
+
+/// How much there is to do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Amount {
+    /// Nothing.
+    Nothing,
+    /// Something, and more of the same is to be expected.
+    Some,
+    /// All that can be expected for now.
+    All,
+}
+
+pub(crate) fn partitions(topology: &Topology) -> impl Iterator<Item = (PartitionId, &PartitionState)> {
+    (0..).map(PartitionId).zip(&topology.partitions)
+}
+
+impl Requests<'_> {
+    pub(super) fn is_ready(&self, id: PartitionId, state: &PartitionState, member: MemberId) -> bool {
+        state.ready.contains(&member) || self.reports.has(Subject::Transferred(id), member, state.since)
+    }
+    /// Whether every owner to be has merged the partition.
+    fn can_settle(&self, id: PartitionId, state: &PartitionState) -> bool {
+        let mut new = state.next.iter().filter(|member| state.is_to_merge(**member));
+        !state.next.is_empty()
+            && !self.extension.is_merging(id)
+            && !self.keeps_owners(id, state)
+            && new.all(|member| self.is_ready(id, state, *member))
+    }
+    /// Whether a former owner may drop the partition: it has handed over, and nobody who answers can still ask it.
+    fn can_release(&self, id: PartitionId, state: &PartitionState, member: MemberId) -> bool {
+        self.reports.has(Subject::HandedOver(id), member, state.since)
+            && self.put_back.is_empty()
+            && self.extension.to_merge.binary_search(&id).is_err()
+            && self.adopted.iter().all(|(_, epoch)| epoch.is_none_or(|epoch| epoch >= state.since))
+    }
+    /// Whether a refilling member holds everything again.
+    fn can_be_whole(&self, topology: &Topology, member: &Member) -> bool {
+        member.refilling && !member.leaving && !member.away && self.is_refilled(topology, member.id)
+    }
+    fn is_refilled(&self, topology: &Topology, member: MemberId) -> bool {
+        let mut held = partitions(topology).filter(|(_, state)| holds(state, member));
+        held.all(|(id, state)| {
+            self.reports.has(Subject::Refilled(id), member, state.since)
+                || (state.is_to_merge(member) && self.is_ready(id, state, member))
+        })
+    }
+    pub(super) fn is_down(&self, id: MemberId) -> bool {
+        self.adopted.iter().any(|(member, epoch)| *member == id && epoch.is_none())
+    }
+    /// Whether a member may leave now.
+    fn may_leave(&self, topology: &Topology, departure: &Departure) -> bool {
+        let is_down = |id| self.is_down(id);
+        if departure.is_under_way(topology) {
+            return false;
+        }
+        if self.sabotage.is(Bug::JoinerCannotDrain)
+            && departure.how == Leave::Drain
+            && topology.is_receiving(departure.member)
+        {
+            return false;
+        }
+        if departure.how != Leave::Away {
+            return departure.obstacle(topology, is_down).is_none();
+        }
+        if self.sabotage.is(Bug::AwayLeavesTwoVoters) {
+            let is_safe = |member| loss_obstacle(topology, member, is_down).is_none();
+            return is_down(departure.member) && topology.member(departure.member).is_some_and(is_safe);
+        }
+        let is_compared =
+            self.redundant == Some(departure.member) || self.sabotage.is(Bug::AwayWithoutComparison);
+        is_compared && departure.obstacle(topology, is_down).is_none()
+    }
+    /// Members that should leave: an operator asks for it, or their replacement has joined.
+    fn leavers(&self, topology: &Topology) -> Vec<Departure> {
+        let is_there = |name: &str| match topology.member_named(name) {
+            Some(successor) => !successor.leaving,
+            None => self.joins.iter().any(|join| join.name == name && self.is_admissible(topology, join)),
+        };
+        let replaced = topology.members.iter().filter(|member| !member.successor.is_empty());
+        let replaced = replaced.filter(|member| is_there(&member.successor));
+        self.departures
+            .iter()
+            .copied()
+            .chain(replaced.filter_map(|member| self.replaced(member.id)))
+            .collect()
+    }
+    /// How a member leaves whose successor has come. One that has been Down for long goes without its data. `None`: it is Down
+    /// and may be back at any moment.
+    fn replaced(&self, member: MemberId) -> Option<Departure> {
+        let how = match () {
+            () if self.long_down.contains(&member) => Leave::Remove { accept_loss: false },
+            () if self.is_down(member) => return None,
+            () => Leave::Drain,
+        };
+        Some(Departure { member, how })
+    }
+    /// Whether a newcomer would come too early to take the seats of the member that it is to replace.
+    fn is_early(&self, topology: &Topology, request: &JoinRequest) -> bool {
+        let mut replaced = topology.members.iter().filter(|member| member.successor == request.name);
+        replaced.any(|member| {
+            self.replaced(member.id).is_none_or(|departure| {
+                let obstacle = departure.obstacle(topology, |id| self.is_down(id));
+                obstacle.is_some_and(|obstacle| obstacle.is_passing)
+            })
+        })
+    }
+    /// Whether this can be decided now.
+    fn can_assign(&self, topology: &Topology, assignment: &Assignment) -> bool {
+        !assignment.is_done(topology) && assignment.obstacle(topology, |id| self.is_down(id)).is_none()
+    }
+    /// Whether the settings of a keyspace can change now.
+    pub(super) fn can_alter_keyspace(&self, topology: &Topology, request: &KeyspaceRequest) -> bool {
+        !request.is_done(topology, self.extension)
+            && !request.awaits_gate(self.extension)
+            && request.obstacle(topology, |id| self.is_down(id)).is_none()
+    }
+    /// Whether a member that was away is back and knows what has become of it.
+    fn is_back(&self, topology: &Topology, member: &Member) -> bool {
+        let is_there = |(id, epoch): &(MemberId, Option<Epoch>)| {
+            *id == member.id && epoch.is_some_and(|epoch| epoch >= topology.epoch)
+        };
+        member.away && self.adopted.iter().any(is_there)
+    }
+    /// Whether this request would change anything now.
+    fn is_admissible(&self, topology: &Topology, request: &JoinRequest) -> bool {
+        let inherits_raise = self.inheritance.is_some_and(|it| it.protocol > self.extension.protocol);
+        match topology.member_named(&request.name) {
+            // Nobody knows whether a new folder's node speaks that protocol.
+            member if inherits_raise && member.is_none_or(|member| member.store != request.store) => false,
+            // Under the name of one that leaves another store comes in once it has left.
+            Some(member) if member.leaving && member.store != request.store => false,
+            Some(member) => !request.describes(member),
+            // It asked while it was a member, and has left since.
+            None if request.put_back.is_some() => false,
+            None if topology.former.iter().any(|former| former.store == request.store) => false,
+            None => {
+                topology.members.len() < MEMBER_COUNT_MAX
+                    && topology.next_member < u16::MAX
+                    && topology.partitions.iter().all(|state| state.next.is_empty())
+                    && !self.is_early(topology, request)
+            }
+        }
+    }
+}
+
+/// Whether it is worth while to propose something. Cheap: walks the partitions once.
+pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
+    let mut amount = Amount::Nothing;
+    if requests.joins.iter().any(|request| requests.is_admissible(topology, request)) {
+        // Nodes that are started together ask to join together.
+        amount = Amount::Some;
+    }
+    if requests.leavers(topology).iter().any(|departure| requests.may_leave(topology, departure))
+        || !requests.called_off(topology).is_empty()
+        || requests.changes_voters(topology)
+        || requests.assignments.iter().any(|assignment| requests.can_assign(topology, assignment))
+        || requests.keyspaces.iter().any(|request| requests.can_alter_keyspace(topology, request))
+    {
+        amount = Amount::Some;
+    }
+    let (mut joint, mut settled, mut releasing, mut released) = (0u32, 0u32, 0u32, 0u32);
+    for (id, state) in partitions(topology) {
+        joint += u32::from(!state.next.is_empty());
+        settled += u32::from(requests.can_settle(id, state));
+        releasing += state.releasing.len() as u32;
+        released += state.releasing.iter().filter(|m| requests.can_release(id, state, **m)).count() as u32;
+    }
+    for (some, all) in [(settled, joint), (released, releasing)] {
+        if some > 0 {
+            amount = amount.max(if some == all { Amount::All } else { Amount::Some });
+        }
+    }
+    let is_settled =
+        |member: &Member| requests.can_be_whole(topology, member) || requests.is_back(topology, member);
+    if topology.members.iter().any(is_settled)
+        || requests.users.iter().any(|request| request.is_open(topology))
+        || requests.keyspace_events.is_some_and(|it| it != requests.extension.settings.keyspace_events)
+        || requests.changes_extension(topology)
+        || requests.raise.is_some()
+    {
+        amount = Amount::All;
+    }
+    amount
+}
+
+/// The topology that follows, or `None` if there is nothing to change.
+pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(Topology, Extension)> {
+    let mut next = topology.clone();
+    next.epoch = Epoch(topology.epoch.0.checked_add(1)?);
+    for member in topology.members.iter().filter(|member| requests.can_be_whole(topology, member)) {
+        set_refilling(&mut next, member.id, false);
+    }
+    for (id, state) in partitions(topology) {
+        advance(&mut next.partitions[usize::from(id.0)], (id, state), requests, next.epoch);
+    }
+    for request in requests.joins.iter().filter(|request| requests.is_admissible(topology, request)) {
+        come_back(&mut next, request);
+    }
+    take_back(&mut next, topology, requests);
+    let is_rezoned = assign(&mut next, topology, requests);
+    alter_keyspaces(&mut next, topology, requests);
+    if let Some(request) = requests.users.iter().find(|request| request.is_open(topology)) {
+        next.users.clone_from(&request.new);
+    }
+    let is_smaller =
+        begin_departures(&mut next, topology, requests) | call_off(&mut next, topology, requests);
+    let is_grown = admit(&mut next, topology, requests);
+    let is_forced = |departure: &Departure| {
+        departure.how == Leave::Remove { accept_loss: true }
+            && departure.is_under_way(&next)
+            && !departure.is_under_way(topology)
+    };
+    let is_accepted = requests.accepts_loss || requests.departures.iter().any(is_forced);
+    let mut extension = extend(&mut next, topology, requests, is_accepted);
+    if is_rezoned || is_smaller || is_grown {
+        reclaim(&mut next);
+    }
+    retire(&mut next);
+    extension.settings.keyspace_events =
+        requests.keyspace_events.unwrap_or(extension.settings.keyspace_events);
+    if fence::is_needed((topology, requests.extension), (&next, &extension)) {
+        next.partitions.iter_mut().for_each(|state| state.since = next.epoch);
+    }
+    extension.newcomers = requests.next_newcomers(&next, topology);
+    extension.voters = requests.next_voters(&next, &extension.newcomers);
+    let is_changed = next.members != topology.members
+        || next.partitions != topology.partitions
+        || next.keyspaces != topology.keyspaces
+        || next.users != topology.users
+        || extension != *requests.extension;
+    // The raise is a decision of its own, so it neither admits nor takes back a node that nobody has asked.
+    if !is_changed {
+        extension.protocol = requests.raise?;
+    }
+    next.check().is_ok().then_some((next, extension))
+}
+
+fn set_refilling(topology: &mut Topology, id: MemberId, refilling: bool) {
+    let epoch = topology.epoch;
+    if let Some(member) = topology.members.iter_mut().find(|member| member.id == id) {
+        member.refilling = refilling;
+        if !refilling {
+            member.void = Epoch(0);
+        }
+    }
+    // Whose word counts has changed wherever it is an owner: requests of before must not mix with those of now.
+    for state in topology.partitions.iter_mut().filter(|state| holds(state, id)) {
+        state.since = epoch;
+    }
+}
+
+/// One partition's step: settle what is ready, release what is handed over, note who is ready.
+fn advance(
+    next: &mut PartitionState,
+    (id, state): (PartitionId, &PartitionState),
+    requests: &Requests<'_>,
+    epoch: Epoch,
+) {
+    if requests.can_settle(id, state) {
+        next.owners = core::mem::take(&mut next.next);
+        next.ready.clear();
+        let gone = state.owners.iter().chain(&state.releasing);
+        let mut releasing: Vec<MemberId> = gone.copied().filter(|m| !next.owners.contains(m)).collect();
+        releasing.order();
+        releasing.dedup();
+        next.releasing = releasing;
+        next.since = epoch;
+        return;
+    }
+    next.releasing.retain(|member| !requests.can_release(id, state, *member));
+    if next.since == state.since {
+        let new = state.next.iter().filter(|m| state.is_to_merge(**m) && requests.is_ready(id, state, **m));
+        next.ready = new.copied().collect();
+    }
+}
+
+/// A member comes back with another store or other addresses.
+fn come_back(topology: &mut Topology, request: &JoinRequest) {
+    let Some(member) = topology.members.iter_mut().find(|member| member.name == request.name) else { return };
+    member.listen.clone_from(&request.listen);
+    member.admin.clone_from(&request.admin);
+    member.peer.clone_from(&request.peer);
+    if member.store == request.store {
+        return;
+    }
+    (member.store, member.away, member.void) = (request.store, false, Epoch(0));
+    let id = member.id;
+    lose_data(topology, id);
+}
+
+/// A member has to be refilled. What it had merged, and what it had still to hand over, is gone.
+pub(super) fn lose_data(topology: &mut Topology, id: MemberId) {
+    set_refilling(topology, id, true);
+    for state in &mut topology.partitions {
+        state.ready.retain(|ready| *ready != id);
+        state.releasing.retain(|releasing| *releasing != id);
+    }
+}
+
+/// Members that the others went on without are back: they throw away what they hold once its sources are up, and are refilled.
+fn take_back(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) {
+    let epoch = next.epoch;
+    for Member { id, .. } in topology.members.iter().filter(|member| requests.is_back(topology, member)) {
+        if let Some(member) = next.members.iter_mut().find(|member| member.id == *id && member.away) {
+            (member.away, member.void) = (false, epoch);
+            set_refilling(next, *id, true);
+        }
+    }
+}
+
+/// Members get other zones or successors. Returns whether any zone changes.
+fn assign(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> bool {
+    let mut is_rezoned = false;
+    for assignment in requests.assignments {
+        if requests.can_assign(topology, assignment) && requests.can_assign(next, assignment) {
+            assignment.apply(next);
+            is_rezoned |= matches!(assignment.what, Assigned::Zone(_));
+        }
+    }
+    is_rezoned
+}
+
+/// Keyspaces are made, or get other settings.
+fn alter_keyspaces(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) {
+    for request in requests.keyspaces {
+        if requests.can_alter_keyspace(topology, request) && requests.can_alter_keyspace(next, request) {
+            request.apply(next);
+        }
+    }
+}
+
+/// Members begin to leave, or to be refilled. Returns whether fewer stay.
+fn begin_departures(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> bool {
+    let mut is_smaller = false;
+    for departure in requests.leavers(topology) {
+        // By what was decided before, and by what this very decision has changed.
+        if !requests.may_leave(topology, &departure) || !requests.may_leave(next, &departure) {
+            continue;
+        }
+        let Some(member) = next.members.iter_mut().find(|member| member.id == departure.member) else {
+            continue;
+        };
+        let (id, epoch) = (member.id, next.epoch);
+        match departure.how {
+            Leave::Drain => {
+                member.leaving = true;
+                for state in &mut next.partitions {
+                    if !state.owners.contains(&id) && !state.releasing.contains(&id) {
+                        state.releasing.push(id);
+                        state.releasing.order();
+                    }
+                    // Whoever has not heard of this can give it no more hints.
+                    state.since = epoch;
+                }
+            }
+            Leave::Remove { .. } => {
+                member.leaving = true;
+                set_refilling(next, id, true);
+            }
+            Leave::Away => {
+                member.away = true;
+                lose_data(next, id);
+                // What it sends before it has heard of this is refused.
+                next.partitions.iter_mut().for_each(|state| state.since = epoch);
+            }
+            Leave::Refill => {
+                member.void = epoch;
+                lose_data(next, id);
+            }
+        }
+        is_smaller |= matches!(departure.how, Leave::Drain | Leave::Remove { .. });
+    }
+    is_smaller
+}
+
+/// Members that leave and that no partition names any more have left. Nobody waits for one that is given up to hand over.
+fn retire(topology: &mut Topology) {
+    let given_up = topology.members.iter().filter(|member| member.is_given_up()).map(|member| member.id);
+    let given_up: Vec<MemberId> = given_up.collect();
+    topology.partitions.iter_mut().for_each(|state| state.releasing.retain(|id| !given_up.contains(id)));
+    let is_held = |id: &MemberId| {
+        let sets = |state: &PartitionState| holds(state, *id) || state.releasing.contains(id);
+        topology.partitions.iter().any(sets)
+    };
+    let is_gone = |member: &&Member| member.leaving && !is_held(&member.id);
+    let gone: Vec<Member> = topology.members.iter().filter(is_gone).cloned().collect();
+    topology.members.retain(|member| gone.iter().all(|other| other.id != member.id));
+    topology.former.extend(gone.into_iter().map(|Member { id, store, peer, .. }| Former { id, store, peer }));
+}
+
+/// New members come in, all that ask at once. Returns whether any does.
+fn admit(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> bool {
+    let mut is_grown = false;
+    for request in requests.joins {
+        if next.member_named(&request.name).is_some() || !requests.is_admissible(topology, request) {
+            continue;
+        }
+        if next.members.len() >= MEMBER_COUNT_MAX || next.next_member == u16::MAX {
+            break;
+        }
+        next.members.push(request.member(MemberId(next.next_member)));
+        next.next_member += 1;
+        is_grown = true;
+    }
+    is_grown
+}
+
+/// Shares the partitions out among the members that stay: they begin to move. A move that is under way goes on, unless one
+/// of its owners to be leaves. Then the claim starts from the present owners, which have the data.
+fn reclaim(topology: &mut Topology) {
+    let n = topology.keyspace(KeyspaceId(0)).map_or(1, |keyspace| usize::from(keyspace.n));
+    let old = seats(topology);
+    let claimed = claim(&old, &topology.claimants(), n);
+    let epoch = topology.epoch;
+    for (state, owners) in topology.partitions.iter_mut().zip(claimed.owners) {
+        let is_same =
+            |set: &[MemberId]| owners.len() == set.len() && owners.iter().all(|id| set.contains(id));
+        if owners == state.to_be() || (!state.next.is_empty() && is_same(&state.next)) {
+            continue;
+        }
+        state.ready.clear();
+        if is_same(&state.owners) {
+            // Only their order changes, or a move is called off: nothing has to move.
+            state.next.clear();
+            state.owners = owners;
+        } else {
+            state.releasing.retain(|id| !owners.contains(id));
+            state.next = owners;
+        }
+        state.since = epoch;
+    }
+}
+
+/// The owners of each partition from which a claim starts.
+pub(super) fn seats(topology: &Topology) -> Vec<Vec<MemberId>> {
+    let leaves = |id: &MemberId| {
+        topology.member(*id).is_some_and(|member| member.leaving && member.successor.is_empty())
+    };
+    let seats = |state: &PartitionState| {
+        let is_called_off = state.next.iter().any(|id| leaves(id) && !state.owners.contains(id));
+        if is_called_off { state.owners.clone() } else { state.to_be().to_vec() }
+    };
+    topology.partitions.iter().map(seats).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ring::fixture;
+
+    #[test]
+    fn a_member_that_is_replaced_keeps_its_data_while_it_stands_still_for_a_moment() {
+        let mut topology = (*fixture::view(5, 3).topology).clone();
+        topology.members[1].successor = "n4".into();
+        let adopted: Vec<_> = (0..5).map(|id| (MemberId(id), (id != 1).then_some(topology.epoch))).collect();
+        let is_given_up = |long_down: &[MemberId]| {
+            let requests = Requests {
+                joins: &[],
+                departures: &[],
+                assignments: &[],
+                keyspaces: &[],
+                users: &[],
+                keyspace_events: None,
+                reports: &Reports::default(),
+                adopted: &adopted,
+                long_down,
+                dead_newcomers: &[],
+                extension: &Extension::default(),
+                redundant: None,
+                inheritance: None,
+                put_back: &[],
+                misled: &[],
+                forked: &[],
+                accepts_loss: false,
+                raise: None,
+                sabotage: Sabotage::NONE,
+            };
+            evolve(&topology, &requests).is_some_and(|(next, _)| next.members[1].is_given_up())
+        };
+        assert!(!is_given_up(&[]), "it may be back at any moment");
+        assert!(is_given_up(&[MemberId(1)]));
+    }
+}

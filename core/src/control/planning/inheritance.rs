@@ -1,0 +1,47 @@
+//! Keyspaces and users that a kept member knows and the founder of a recovered cluster does not.
+//!
+//! `kvorum recover --keep` builds the new topology from one folder. Another survivor may know a later epoch, with a new
+//! keyspace or without a deleted user. It keeps its old topology when it changes over, proposes those settings, and
+//! serves no data until they are decided.
+
+use crate::base::Reader;
+use crate::control::consensus::decided::ancestry;
+use crate::ring::{Ancestry, Extension, Keyspace, Settings, Topology};
+use alloc::vec::Vec;
+
+/// The settings of the last topology that this node had in its former lineage.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Inheritance {
+    pub ancestry: Ancestry,
+    pub keyspaces: Vec<Keyspace>,
+    pub users: Vec<u8>,
+    /// See [`Extension::single`].
+    pub single: u16,
+    pub settings: Settings,
+    /// The founder may have missed a raise, on which these settings and this node's journals rely.
+    pub protocol: u16,
+}
+
+impl Inheritance {
+    /// From the bytes of that topology.
+    pub fn read(bytes: &[u8]) -> Option<Inheritance> {
+        let (topology, extension) = Topology::decode_extended(&mut Reader::new(bytes)).ok()?;
+        let ancestry = ancestry(&topology, &extension, bytes);
+        Some(Inheritance {
+            ancestry,
+            keyspaces: topology.keyspaces,
+            users: topology.users,
+            single: extension.single,
+            settings: extension.settings,
+            protocol: extension.protocol,
+        })
+    }
+    /// Whether the cluster still lacks them. Once its partitions serve, it has settings of its own.
+    pub fn is_open(&self, extension: &Extension) -> bool {
+        !extension.former_lineages.is_empty()
+            && !extension.merging.is_empty()
+            && self.ancestry.epoch > extension.recovered_epoch
+            // Those of another branch would drop what the founder has.
+            && !self.ancestry.contradicts(extension.recovered_epoch, extension.recovered_hash)
+    }
+}

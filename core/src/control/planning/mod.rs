@@ -1,0 +1,27 @@
+//! Planning: collects what nodes, operators and shards request, and computes the next topology from it.
+//!
+//! - `admission` says who may join, and `newcomers` calls off joins that cannot finish.
+//! - `departure` says who may leave, and `away` whether the others can do without a member's data.
+//! - `assignment`, `keyspaces` and `users` are requests of operators, which `repeated` keeps.
+//! - `reports` keeps what shards say, and `protocol_gate` whether all members speak the newest protocol.
+//! - `inheritance` has the settings that a recovered cluster must still take over.
+//! - `evolution` computes the next topology, `safeguards` its extension, and `voter_list` its voters.
+//! - `schedule` says when this node proposes it.
+//!
+//! `planning` knows no ballots and no disk. A plan counts only when `consensus` has decided it.
+
+pub mod admission;
+pub mod assignment;
+pub mod away;
+pub mod departure;
+pub mod evolution;
+pub mod inheritance;
+pub mod keyspaces;
+pub mod newcomers;
+pub mod protocol_gate;
+pub mod repeated;
+pub mod reports;
+pub mod safeguards;
+pub mod schedule;
+pub mod users;
+pub mod voter_list;

@@ -1,0 +1,335 @@
+//! Computes the extension of the next topology: which partitions may have lost writes, and what follows once an operator
+//! accepts that. A pure function, like `evolution`, which calls it.
+//!
+//! A partition is *at risk* when a majority of its owners has lost its data at the same time, or when a journal of it has forked. Its
+//! strong keys are then refused, and an owner that still has an old copy keeps it. Accepting the loss merges such copies as they are.
+
+use super::evolution::{Requests, lose_data, partitions};
+use super::protocol_gate::PROTOCOL;
+use super::reports::Subject;
+use crate::base::{Bug, Epoch, MemberId, Order, PartitionId};
+use crate::ring::{Extension, Member, PartitionState, PutBack, Topology};
+use alloc::vec::Vec;
+
+impl Requests<'_> {
+    /// Whether the extension has to change, whatever else does.
+    pub(super) fn changes_extension(&self, topology: &Topology) -> bool {
+        let is_merged = |id: &PartitionId| self.is_merged(topology, *id);
+        self.extension.protocol < PROTOCOL
+            || self.inheritance.is_some()
+            || !self.forked.is_empty()
+            || (self.extension.to_merge.iter().any(|id| !self.extension.is_at_risk(*id))
+                && self.are_all_up(topology))
+            || (self.accepts_loss && !self.extension.at_risk.is_empty())
+            || self.put_back.iter().any(|(member, start)| self.can_note(topology, *member, *start))
+            || self.extension.merging.iter().any(is_merged)
+    }
+    /// Whether a move has to wait, because an owner that would leave may have what only a merge saves.
+    pub(super) fn keeps_owners(&self, id: PartitionId, state: &PartitionState) -> bool {
+        let was_put_back =
+            || self.extension.put_back.iter().any(|noted| state.owners.contains(&noted.member));
+        !self.put_back.is_empty()
+            || (self.extension.is_at_risk(id) && (self.extension.is_forked(id) || was_put_back()))
+    }
+    /// Whether all members answer that a merge would ask.
+    fn are_all_up(&self, topology: &Topology) -> bool {
+        let is_excused = |id| topology.member(id).is_none_or(|member| member.away || member.is_given_up());
+        self.adopted.iter().all(|(id, epoch)| epoch.is_some() || is_excused(*id))
+    }
+    /// Whether the next topology can say that a member's folder was put back. At least one voter must remain.
+    fn can_note(&self, topology: &Topology, member: MemberId, start: u64) -> bool {
+        !self.extension.knows_put_back(member, start)
+            && topology.member(member).is_some_and(|member| !member.is_given_up())
+            && (self.accepts_loss || has_other_voter(topology, member))
+    }
+    /// Whether every owner has merged the partition from all members.
+    fn is_merged(&self, topology: &Topology, id: PartitionId) -> bool {
+        let Some(state) = topology.partition(id) else { return true };
+        // The copies of an owner that is to be emptied count for nothing, and it is refilled afterwards.
+        let mut owners = state
+            .owners
+            .iter()
+            .chain(&state.next)
+            .filter(|owner| topology.member(**owner).is_some_and(Member::has_copy));
+        !self.extension.is_at_risk(id)
+            && !awaits_refill(topology, state)
+            && owners.all(|owner| {
+                self.is_ready(id, state, *owner)
+                    || self.reports.has(Subject::Refilled(id), *owner, state.since)
+            })
+    }
+}
+
+/// Whether all owners that have a copy are still refilled. Once a merge has ended, a new owner pulls from complete owners only, and
+/// without one it would take the partition for empty.
+fn awaits_refill(topology: &Topology, state: &PartitionState) -> bool {
+    let holders = || state.owners.iter().filter_map(|id| topology.member(*id)).filter(|it| it.has_copy());
+    holders().next().is_some() && holders().all(|holder| holder.refilling)
+}
+
+fn has_other_voter(topology: &Topology, member: MemberId) -> bool {
+    topology.members.iter().any(|other| other.id != member && !other.refilling && !other.leaving)
+}
+
+/// The extension that goes with `next`, which follows `topology`. Changes `next` where the two belong together.
+/// `is_accepted`: an operator accepts the loss of data with this decision.
+pub(super) fn extend(
+    next: &mut Topology,
+    topology: &Topology,
+    requests: &Requests<'_>,
+    is_accepted: bool,
+) -> Extension {
+    let mut extension = requests.extension.clone();
+    extension.protocol = extension.protocol.max(PROTOCOL);
+    // A node has one request for each keyspace.
+    for request in requests.keyspaces.iter().filter(|it| requests.can_alter_keyspace(topology, it)) {
+        request.extend(next, &mut extension);
+    }
+    if let Some(inheritance) = requests.inheritance {
+        extension.protocol = extension.protocol.max(inheritance.protocol);
+        extension.single = inheritance.single;
+        extension.settings.clone_from(&inheritance.settings);
+        next.keyspaces.clone_from(&inheritance.keyspaces);
+        next.users.clone_from(&inheritance.users);
+        (extension.recovered_epoch, extension.recovered_hash) =
+            (inheritance.ancestry.epoch, inheritance.ancestry.hash);
+        extension.merging.iter().for_each(|id| renew(next, *id));
+    }
+    let mut lost = note_put_back(next, &mut extension, topology, requests);
+    if requests.inheritance.is_none() && lost.is_empty() {
+        end_merges(next, &mut extension, topology, requests);
+    }
+    lost.iter().for_each(|member| note_old_source(next, &mut extension, *member));
+    for member in next.members.iter().filter(|member| member.refilling) {
+        let Some(before) = topology.member(member.id) else { continue };
+        if member.away && !before.away {
+            extension.redundant.push(member.id);
+        } else if !before.refilling || before.store != member.store {
+            lost.push(member.id);
+        }
+    }
+    extension.redundant.retain(|id| next.member(*id).is_some_and(|member| member.refilling));
+    extension.put_back.retain(|noted| next.member(noted.member).is_some());
+    lost.retain(|member| !extension.redundant.contains(member));
+    if !requests.sabotage.is(Bug::LossNotNoticed) {
+        note_risks(next, &mut extension, &lost);
+    }
+    if is_accepted {
+        // The plan that the operator has seen lacks the journals of a member that is down.
+        accept_loss(next, &mut extension, requests.accepts_loss && requests.are_all_up(next));
+    }
+    // An operator who accepts with this decision has not seen these, unless they are merged anyway.
+    let is_new = |id: &PartitionId| !extension.is_at_risk(*id) && !extension.is_forked(*id);
+    let forked: Vec<PartitionId> = requests.forked.iter().copied().filter(is_new).collect();
+    add(&mut extension.at_risk, &forked);
+    add(&mut extension.forked, &forked);
+    if requests.are_all_up(next) {
+        let Extension { to_merge, at_risk, merging, .. } = &mut extension;
+        let due: Vec<PartitionId> =
+            to_merge.extract_if(.., |id| at_risk.binary_search(id).is_err()).collect();
+        due.iter().for_each(|id| renew(next, *id));
+        add(merging, &due);
+    }
+    let Extension { forked, at_risk, merging, .. } = &mut extension;
+    forked.retain(|id| at_risk.binary_search(id).or(merging.binary_search(id)).is_ok());
+    if extension.merging.is_empty() && extension.at_risk.is_empty() {
+        (extension.old_copies, extension.spare) = Default::default();
+    }
+    extension
+}
+
+/// Partitions that their owners have merged serve again.
+fn end_merges(next: &mut Topology, extension: &mut Extension, topology: &Topology, requests: &Requests<'_>) {
+    extension.merging.retain(|id| {
+        let is_merged = requests.is_merged(topology, *id);
+        if is_merged {
+            renew(next, *id);
+        }
+        !is_merged
+    });
+}
+
+/// Members whose folders were put back lose their vote, and are refilled. Returns them.
+fn note_put_back(
+    next: &mut Topology,
+    extension: &mut Extension,
+    topology: &Topology,
+    requests: &Requests<'_>,
+) -> Vec<MemberId> {
+    let (mut noted, epoch) = (Vec::new(), next.epoch);
+    let store_of = |topology: &Topology, member| topology.member(member).map(|it| it.store);
+    let told = requests.put_back.iter().map(|(member, start)| (*member, *start, false));
+    let returned = requests.joins.iter().filter_map(|join| {
+        let member = next.member_named(&join.name).filter(|member| member.store == join.store)?;
+        Some((member.id, join.put_back?, true))
+    });
+    for (member, start, has_returned) in told.chain(returned).collect::<Vec<_>>() {
+        let is_other_store = store_of(topology, member) != store_of(next, member);
+        if is_other_store != has_returned || !(has_returned || requests.can_note(next, member, start)) {
+            continue;
+        }
+        if has_other_voter(next, member) {
+            lose_data(next, member);
+            next.members.iter_mut().filter(|it| it.id == member).for_each(|it| it.void = epoch);
+            // What it has sent since it started is refused, and what others have taken from it may be incomplete.
+            (0..next.partition_count()).for_each(|id| renew(next, PartitionId(id)));
+            let stays = |id: &MemberId| next.member(*id).is_some_and(|it| !it.leaving);
+            let moved = partitions(next).filter(|(_, state)| state.releasing.iter().any(stays));
+            add(&mut extension.to_merge, &moved.map(|(id, _)| id).collect::<Vec<_>>());
+        } else {
+            extension.old_copies.push(member);
+        }
+        extension.put_back.retain(|earlier| earlier.member != member);
+        extension.put_back.push(PutBack { member, start, epoch });
+        extension.misled = all_misled(topology, requests.extension, requests.misled);
+        noted.push(member);
+    }
+    if !extension.misled.is_empty() {
+        // Once they are emptied, they may copy the wrong branch back from a member that they have misled.
+        add(&mut extension.misled, &noted);
+    }
+    noted
+}
+
+/// Who counts as misled once further old copies are noted, which have misled `more`. A case that is over does not count.
+pub(crate) fn all_misled(topology: &Topology, extension: &Extension, more: &[MemberId]) -> Vec<MemberId> {
+    let is_over = extension.at_risk.is_empty()
+        && extension.merging.is_empty()
+        && !topology.members.iter().any(Member::has_void_data);
+    let mut all = if is_over { Vec::new() } else { extension.misled.clone() };
+    add(&mut all, more);
+    all
+}
+
+/// A member turns out to be an old copy while partitions are merged from all members. It may have the last copy of some.
+fn note_old_source(next: &Topology, extension: &mut Extension, member: MemberId) {
+    if extension.redundant.contains(&member) {
+        return;
+    }
+    let is_spare = core::mem::take(&mut extension.spare).contains(&member);
+    let can_merge =
+        |state: &PartitionState| state.owners.iter().any(|id| next.member(*id).is_some_and(Member::has_copy));
+    if !is_spare || !next.partitions.iter().all(can_merge) {
+        put_at_risk(extension, &extension.merging.clone());
+    }
+}
+
+/// These partitions may have lost data.
+fn put_at_risk(extension: &mut Extension, sorted: &[PartitionId]) {
+    add(&mut extension.at_risk, sorted);
+    extension.forked.retain(|id| sorted.binary_search(id).is_err());
+}
+
+/// Adds the partitions that are at risk now that these members have lost their data.
+fn note_risks(next: &Topology, extension: &mut Extension, lost: &[MemberId]) {
+    let found = partitions(next).filter(|(_, state)| becomes_at_risk(next, extension, state, lost));
+    let found: Vec<PartitionId> = found.map(|(id, _)| id).collect();
+    put_at_risk(extension, &found);
+}
+
+/// Whether a partition is at risk once the members in `lost` have lost their data.
+pub(crate) fn becomes_at_risk(
+    topology: &Topology,
+    extension: &Extension,
+    state: &PartitionState,
+    lost: &[MemberId],
+) -> bool {
+    let is_lost = |id: &&MemberId| {
+        let is_refilling = topology.member(**id).is_none_or(|member| member.refilling);
+        lost.contains(id) || (is_refilling && !extension.redundant.contains(id))
+    };
+    state.owners.iter().any(|owner| lost.contains(owner))
+        && state.owners.iter().filter(is_lost).count() > state.owners.len() / 2
+}
+
+/// The members whose old data is merged if the loss of a partition is accepted. `is_old` selects the members with such data.
+pub(crate) fn old_sources(
+    topology: &Topology,
+    extension: &Extension,
+    (id, state): (PartitionId, &PartitionState),
+    is_old: &dyn Fn(&Member) -> bool,
+) -> Vec<MemberId> {
+    let is_source = |member: &&Member| {
+        state.owners.contains(&member.id)
+            || (extension.is_merging(id) && !extension.redundant.contains(&member.id))
+    };
+    topology
+        .members
+        .iter()
+        .filter(is_source)
+        .filter(|member| is_old(member))
+        .map(|member| member.id)
+        .collect()
+}
+
+/// No partition is at risk any more. Owners that still have an old copy of one keep their folders, and all owners merge it.
+/// `drops_branches`: otherwise a journal that has forked puts its partition at risk again.
+fn accept_loss(next: &mut Topology, extension: &mut Extension, drops_branches: bool) {
+    let at_risk = core::mem::take(&mut extension.at_risk);
+    let mut kept = Vec::new();
+    for (id, state) in partitions(next).filter(|(id, _)| at_risk.binary_search(id).is_ok()) {
+        kept.extend(old_sources(next, extension, (id, state), &|it| {
+            it.has_void_data() && !extension.is_forked(id)
+        }));
+    }
+    // An old copy may also have a partition that has since moved to owners which then lost their disks.
+    let mut merging = at_risk;
+    merging.retain(|id| !kept.is_empty() || extension.is_forked(*id) || extension.is_merging(*id));
+    add(&mut extension.old_copies, &kept);
+    extension.forked.retain(|id| merging.binary_search(id).is_err());
+    if drops_branches {
+        add(&mut extension.forked, &merging);
+    }
+    next.members
+        .iter_mut()
+        .filter(|member| kept.contains(&member.id))
+        .for_each(|member| member.void = Epoch(0));
+    merging.iter().for_each(|id| renew(next, *id));
+    add(&mut extension.merging, &merging);
+}
+
+/// What was asked or merged of a partition before this epoch does not count.
+fn renew(next: &mut Topology, id: PartitionId) {
+    if let Some(state) = next.partitions.get_mut(usize::from(id.0)) {
+        state.since = next.epoch;
+        state.ready.clear();
+    }
+}
+
+fn add<T: Ord + Copy>(sorted: &mut Vec<T>, more: &[T]) {
+    sorted.extend_from_slice(more);
+    sorted.order();
+    sorted.dedup();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ring::fixture;
+
+    #[test]
+    fn a_merge_lasts_until_one_owner_can_hand_the_partition_on() {
+        let mut topology = Topology::clone(&fixture::view(3, 2).topology);
+        for member in 0..2 {
+            assert!(!awaits_refill(&topology, &topology.partitions[0]));
+            topology.members[member].refilling = true;
+        }
+        for member in 0..2 {
+            assert!(awaits_refill(&topology, &topology.partitions[0]));
+            topology.members[member].leaving = true;
+        }
+        assert!(!awaits_refill(&topology, &topology.partitions[0]), "removed members never end their refill");
+    }
+
+    #[test]
+    fn an_old_copy_is_merged_also_into_the_lost_partitions_of_other_owners() {
+        let at_risk = alloc::vec![PartitionId(0), PartitionId(1)];
+        for (void, merging) in [(Epoch(1), &at_risk[..]), (Epoch(0), &[])] {
+            let mut topology = Topology::clone(&fixture::view(3, 1).topology);
+            topology.members[0].void = void;
+            let mut extension = Extension { at_risk: at_risk.clone(), ..Extension::default() };
+            accept_loss(&mut topology, &mut extension, true);
+            assert_eq!(extension.merging, merging);
+        }
+    }
+}
