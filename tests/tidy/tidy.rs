@@ -1,6 +1,7 @@
 //! House rules that a machine can check. Each message says what to do instead.
 
 mod known_faults;
+mod structure;
 mod tally;
 mod tiers;
 
@@ -165,12 +166,8 @@ fn layers_import_downward_only_and_through_their_front_door() {
     fail(&problems);
 }
 
-/// The parts of `core/src/data`. Each may import only those before it.
-const DATA_PARTS: &str = "client throttle kept io pending timers timing store transport context calls blocked inspect gate available journal registers scan replica repair gc parts shard";
-
 #[test]
-fn the_parts_of_a_shard_own_their_state_and_import_each_other_without_a_circle() {
-    let rank = |name: &str| DATA_PARTS.split(' ').position(|part| part == name);
+fn the_parts_of_a_shard_own_their_state() {
     let mut problems = Vec::new();
     for file in core_files() {
         let Some(inner) =
@@ -180,19 +177,8 @@ fn the_parts_of_a_shard_own_their_state_and_import_each_other_without_a_circle()
         };
         let (path, text) = (inner.with_extension("").display().to_string(), read(&file));
         let part = path.split('/').next().unwrap_or_default();
-        // The name for `data` in this file.
-        let data = "super::".repeat(path.trim_end_matches("/mod").split('/').count());
         for (number, line) in code_lines(&text) {
             let mut problem = |what: String| problems.push(format!("{}:{number}: {what}", file.display()));
-            for import in line.replace(&data, "crate::data::").split("crate::data::").skip(1) {
-                let target =
-                    import.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
-                if rank(target).is_none() || rank(target) > rank(part) {
-                    problem(format!(
-                        "`{part}` may import only parts before it in DATA_PARTS, each by its name"
-                    ));
-                }
-            }
             if part != "shard" && line.contains("impl Shard ") {
                 problem("`impl Shard` stands in shard.rs only: give the state to a part".into());
             }
@@ -202,70 +188,6 @@ fn the_parts_of_a_shard_own_their_state_and_import_each_other_without_a_circle()
         }
         if part == "shard" && text.lines().count() >= 400 {
             problems.push("shard.rs has 400 lines or more: it only routes, and the parts decide".into());
-        }
-    }
-    fail(&problems);
-}
-
-/// The folders of `core/src/sim`. Each may import only those before it.
-const SIM_PARTS: [&str; 5] = ["cluster", "checkers", "workloads", "world", "faults"];
-
-#[test]
-fn the_folders_of_the_simulator_import_each_other_without_a_circle() {
-    let mut problems = Vec::new();
-    for (rank, part) in SIM_PARTS.into_iter().enumerate() {
-        for file in core_files().iter().filter(|file| file.starts_with(format!("core/src/sim/{part}"))) {
-            for (number, line) in code_lines(&read(file)) {
-                let mut above = SIM_PARTS[rank + 1..].iter().chain(&["run", "traffic"]);
-                let is_reexport =
-                    line.split("sim::").skip(1).any(|path| !path.starts_with(char::is_lowercase));
-                if is_reexport || above.any(|other| line.contains(&format!("::{other}::"))) {
-                    let place = format!("{}:{number}", file.display());
-                    problems.push(format!("{place}: import only folders before `{part}`, each by its name"));
-                }
-            }
-        }
-    }
-    fail(&problems);
-}
-
-#[test]
-fn the_modules_for_commands_import_each_other_without_a_circle() {
-    ["core/src/command", "native-server/src/command"].map(Path::new).into_iter().for_each(check_imports);
-}
-
-fn check_imports(folder: &Path) {
-    let list = read(&folder.join("mod.rs"));
-    let declared = |line: &'_ str| {
-        Some(line.trim_start_matches("pub ").strip_prefix("mod ")?.trim_end_matches(';').to_owned())
-    };
-    let modules: Vec<String> = list.lines().filter_map(declared).collect();
-    let rank = |name: &str| modules.iter().position(|module| module == name);
-    let mut problems = Vec::new();
-    for file in
-        files().iter().filter(|file| file.extension().is_some_and(|e| e == "rs") && !is_test_file(file))
-    {
-        let Some(inner) = file.strip_prefix(folder).ok().filter(|inner| *inner != Path::new("mod.rs")) else {
-            continue;
-        };
-        let (path, text) = (inner.with_extension("").display().to_string(), read(file));
-        let own = path.split('/').next().unwrap_or_default();
-        // The name for `command` in this file.
-        let command = "super::".repeat(path.split('/').count());
-        for (number, line) in code_lines(&text) {
-            for import in line.replace(&command, "crate::command::").split("crate::command::").skip(1) {
-                // Several modules in braces, or the first word of a path.
-                let names = import
-                    .strip_prefix('{')
-                    .unwrap_or_else(|| import.split([':', ';']).next().unwrap_or_default());
-                let mut targets = names.trim_end_matches(['}', ';']).split(", ");
-                if targets.any(|target| rank(target).is_none() || rank(target) > rank(own)) {
-                    problems.push(format!(
-                        "{}:{number}: `{own}` may import only the modules above it in command/mod.rs, each by its name",
-                        file.display()
-                    ));
-                }
-            }
         }
     }
     fail(&problems);

@@ -6,7 +6,7 @@
 //!
 //! Each part imports only those before it, which `tests/tidy` checks:
 //!
-//! - `script` and `options` describe a run, and `verdict` names the promises;
+//! - `script` describes a run, `verdict` names the promises, and `options` has the settings of a run;
 //! - `cluster` has the hosts, the network and the queue of events;
 //! - `checkers` find broken promises;
 //! - `workloads` are the clients;
