@@ -1,7 +1,7 @@
 //! Messages about the journal of a partition of a strong keyspace: the numbered steps that its owners decide.
 //!
-//! The node that a client reached sends a [`Request`] to a leader, which has a [`Step`] accepted by a majority. An owner that has
-//! missed steps sends a [`Message::Fetch`]. `codec` has the bytes.
+//! The node that a client reached sends a [`Request`] to a leader, which has a [`Step`] accepted by a
+//! majority. An owner that has missed steps sends a [`Message::Fetch`]. `codec` has the bytes.
 
 mod codec;
 mod history;
@@ -28,7 +28,8 @@ pub struct JournalPacket {
     pub since: Epoch,
     /// Of which keyspace.
     pub keyspace: KeyspaceId,
-    /// The sender's disk hangs, or it has not heard from the receiver for too long. The receiver should not wait for it.
+    /// The sender's disk hangs, or it has not heard from the receiver for too long. The receiver should not
+    /// wait for it.
     pub is_degraded: bool,
     /// How many shards the sender has.
     pub shard_count: u8,
@@ -59,7 +60,8 @@ pub enum Message {
     Prepare { ballot: Ballot, after: u64 },
     /// To [`Message::Prepare`].
     Promise(Box<Votes>),
-    /// Store this step. `is_recovered`: an earlier leader made it. All owners have applied the steps up to `truncate_to`.
+    /// Store this step. `is_recovered`: an earlier leader made it. All owners have applied the steps up to
+    /// `truncate_to`.
     Accept { ballot: Ballot, step: Step, is_recovered: bool, truncate_to: u64 },
     /// To [`Message::Accept`]: stored, or not because it has `applied` that index already.
     Accepted { ballot: Ballot, index: u64, is_stored: bool, applied: StepId },
@@ -75,13 +77,13 @@ pub enum Message {
     /// To [`Message::ReadIndex`], by their numbers.
     ReadIndexReply(Vec<(u32, Result<Head, RefusedWhy>)>),
 
-    /// Send the steps after `from`. With a `cursor`, send the records from that record key on instead. Send nothing if the records
-    /// have more than `bytes_max` bytes.
+    /// Send the steps after `from`. With a `cursor`, send the records from that record key on instead. Send
+    /// nothing if the records have more than `bytes_max` bytes.
     Fetch { from: StepId, cursor: Option<Bytes>, bytes_max: u64 },
     /// To [`Message::Fetch`]. The source's history comes with all pages but those of steps.
     Page(Box<Page>, History),
-    /// The digest of the last applied steps of all journals of a group that both nodes own. Answered by [`Message::Positions`] if
-    /// that is another one there.
+    /// The digest of the last applied steps of all journals of a group that both nodes own. Answered by
+    /// [`Message::Positions`] if that is another one there.
     Compare(u128),
     /// Those steps themselves. With `wants_answer` the receiver tells its own.
     Positions { steps: Vec<(PartitionId, KeyspaceId, StepId)>, wants_answer: bool },
@@ -90,9 +92,11 @@ pub enum Message {
     /// To [`Message::Inherit`].
     Inheritance(Box<Votes>, History),
 
-    /// To any peer: are you there, and do you still hold these questions? It is about all journals of the receiving shard.
+    /// To any peer: are you there, and do you still hold these questions? It is about all journals of the
+    /// receiving shard.
     Heartbeat(Vec<Awaited>),
-    /// To [`Message::Heartbeat`]: it does not hold these. It has large work ahead, and may say nothing for `busy_ms`.
+    /// To [`Message::Heartbeat`]: it does not hold these. It has large work ahead, and may say nothing for
+    /// `busy_ms`.
     HeartbeatAck { missing: Vec<Awaited>, busy_ms: u32 },
     /// Part of a large message of `total` bytes. The operation names that message.
     Chunk { offset: u32, total: u32, bytes: Bytes },
@@ -104,7 +108,8 @@ pub enum Message {
     /// To [`Message::Watch`]: it has so many elements now.
     Wake { hash: u64, kind: Kind, count: u64 },
 
-    /// To an owner: keep and tell for a while what your steps change. How far do these journals go? One shard serves them all.
+    /// To an owner: keep and tell for a while what your steps change. How far do these journals go? One shard
+    /// serves them all.
     Listen(Vec<HeadQuery>),
     /// To [`Message::Listen`], for those that it can speak of.
     FeedHeads(Vec<FeedHead>),
@@ -115,8 +120,8 @@ pub enum Message {
 
     /// For the import: send your registers from this hash on.
     ListRegisters { from: u32 },
-    /// To [`Message::List`] and [`Message::ListRegisters`]: keys with their types or their registers, from the hash `from` to the hash `next`,
-    /// exclusive. The owner has `looked_at` so many.
+    /// To [`Message::List`] and [`Message::ListRegisters`]: keys with their types or their registers, from
+    /// the hash `from` to the hash `next`, exclusive. The owner has `looked_at` so many.
     Keys { from: u32, entries: Vec<(Bytes, Bytes)>, next: Option<u32>, looked_at: u32 },
 }
 
@@ -144,7 +149,8 @@ pub struct Request {
     pub lifetime_ms: u32,
     /// These owners have no space, and the others are no majority: nothing that adds data is to be done.
     pub full: Vec<MemberId>,
-    /// Owners that the asker cannot use: they are silent, or have declined. The receiver takes over from them.
+    /// Owners that the asker cannot use: they are silent, or have declined. The receiver takes over from
+    /// them.
     pub passed_over: Vec<MemberId>,
     /// The budget of each transaction, in milliseconds.
     pub time_max_ms: u32,
@@ -260,8 +266,8 @@ pub enum Page {
     Steps(Vec<Step>),
     /// Those steps are gone, or the asker's last step is none of this journal: it needs a copy.
     Gone,
-    /// Records, each as it was at some moment between two steps. They are right once the steps from `first` through `last` were
-    /// applied to them.
+    /// Records, each as it was at some moment between two steps. They are right once the steps from `first`
+    /// through `last` were applied to them.
     Records {
         /// The last step that was applied before they were read.
         first: StepId,
@@ -327,6 +333,7 @@ impl JournalPacket {
             Message::ChunkAck { .. } => 60,
         }
     }
+
     /// About how many bytes it takes on a wire.
     pub fn weight(&self) -> usize {
         let of_pairs = |pairs: &[(Bytes, Bytes)]| -> usize {

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  a write:  client ──▶ inbox ──▶ execute ──▶ paxos ──▶ inbox answers ──▶ client replies
-//!  a read:   paxos (read index) ──▶ reads ──▶ execute          at a node that is no owner: client forwards it
+//!  a read:   paxos (read index) ──▶ reads ──▶ execute      (a node that is no owner forwards it)
 //! ```
 //!
 //! [`Journals`] only routes. Each part below owns its state, and imports only those above it:
@@ -68,20 +68,20 @@ use caller::{Caller, Submission};
 use execute::{Built, Loading, job_in, journal_of};
 use inbox::Pending;
 use parts::Parts;
-use paxos::{Demand, Replica, ReplyTo, Turn, check_epoch, check_majority, is_sole_owner, may_lead};
+use paxos::{Demand, Paxos, ReplyTo, Turn, check_epoch, check_majority, is_sole_owner, may_lead};
 use reads::Reader;
 
 /// All journals of a shard.
 #[derive(Debug, Clone)]
 pub struct Journals {
-    paxos: Replica<Parts>,
+    paxos: Paxos<Parts>,
     parts: Parts,
 }
 
 impl Journals {
     pub fn new(cx: &Context) -> Journals {
         let nonce = Random::named(cx.config().entropy, "journals").next_u64();
-        Journals { paxos: Replica::new(nonce), parts: Parts::new(nonce) }
+        Journals { paxos: Paxos::new(nonce), parts: Parts::new(nonce) }
     }
 
     // --- clients ---
@@ -601,7 +601,7 @@ impl Part for Journals {
 
 /// Returns the place of a job's request in the inbox, if the leader still waits for that job, the records
 /// stand still, and the request was not given back.
-fn wanted_request(cx: &Context, paxos: &Replica<Parts>, parts: &Parts, job: StepJob) -> Option<usize> {
+fn wanted_request(cx: &Context, paxos: &Paxos<Parts>, parts: &Parts, job: StepJob) -> Option<usize> {
     let id = journal_of(job);
     let is_wanted = paxos.awaited_job(id) == Some(job.name) && parts.executor.is_job_current(cx, job);
     let name = parts.executor.job_request(id).filter(|_| is_wanted)?;

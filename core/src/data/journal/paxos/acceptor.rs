@@ -4,13 +4,19 @@
 //!
 //! - `promised` is the greatest ballot that it has promised or accepted. `Store::promise` only ever raises
 //!   it.
-//! - `accepted` has a step and its ballot for each index above the last applied step. `Store::accept` raises
-//!   `promised` too, and replaces a step only by one under a greater ballot. Applying an index removes it.
+//! - `accepted` has at most one step, with its ballot, for each index above the last applied step. There may
+//!   be gaps. `Store::accept` raises `promised` too, and replaces a step only by one under a greater ballot.
 //!
 //! One promise covers all indexes. A promise leaves only after a sync. A vote for a step leaves once it is as
-//! durable as the keyspace asks, which by default is after a sync too.
+//! durable as the keyspace asks, which by default is after a sync too. For `Prepare` and `Accept` the caller
+//! has checked that both nodes know the same owners (`owners::check_epoch`).
 //!
-//! The caller has checked that both nodes know the same owners (`owners::check_epoch`).
+//! Three other files write this state, and none of them lowers `promised`:
+//!
+//! - `follower.rs` removes the step of an index when it applies that index, or installs a snapshot beyond it.
+//!   It also stores a committed step here while a large one before it is applied.
+//! - `vote_transfer.rs` adds the promise and the steps of other owners, with the same two calls as this file.
+//! - `forks.rs` drops the steps of a branch that is given up.
 
 use super::owners::has_void_data;
 use super::reply_to::{ReplyTo, Unsynced};
@@ -157,12 +163,13 @@ impl Acceptor {
             if !self.is_vote_needed(id, step.id, cx.now().mono) {
                 return None;
             }
-            // The step frees nothing before it is applied, and the snapshot that closes the gap needs room.
+            // Even a deletion frees nothing while it waits behind the gap. So it gets only a part of the
+            // reserve, and the rest stays for the snapshot that may have to close the gap.
             if step.bytes().len() > SHORT_STEP_BYTES {
                 purpose = purpose.min(Purpose::WriteBack);
             }
         }
-        // Once its first slice is applied, no read of the journal is answered before its last.
+        // A large step is applied in slices, and blocks reads until the last. So there must be room for all.
         let is_new = cx.store.journal(id).accepted.get(&step.id.index).is_none_or(|it| it.1.id != step.id);
         if is_new
             && is_sliced(step, cx.config().slice_changes)
@@ -174,9 +181,11 @@ impl Acceptor {
         Some(purpose)
     }
 
-    /// Whether the leader has proposed a step for so long that it can have no majority without this vote. If
-    /// a low disk voted at once, the leader would outrun the owners that can apply. They would drop the steps
-    /// that this one lacks, and it has no room for a snapshot.
+    /// Whether the leader has proposed a step for so long that it can have no majority without this vote.
+    ///
+    /// This owner has a low disk and a gap, so it can store steps but not apply them. If it voted at once,
+    /// the leader would go on at its pace, and leave the other owners behind too. The steps that they lack
+    /// would be dropped, and a low disk has no room for a snapshot.
     fn is_vote_needed(&mut self, id: JournalId, step: StepId, now: Micros) -> bool {
         let (withheld, since) = self.withheld.get_mut(id);
         if *withheld != step {

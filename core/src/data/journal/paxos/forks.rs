@@ -59,7 +59,7 @@ pub fn may_copy(cx: &mut Context, id: JournalId, source: MemberId, theirs: &Hist
         return true;
     }
     let view = cx.view();
-    // A source that is refilled gives way by itself.
+    // A merge picks the branch in `choose`. A source that is refilling gives up its own branch there.
     if view.extension.is_merging(id.partition) || view.topology.member(source).is_none_or(|it| it.refilling) {
         return false;
     }
@@ -67,7 +67,8 @@ pub fn may_copy(cx: &mut Context, id: JournalId, source: MemberId, theirs: &Hist
         return !view.extension.is_at_risk(id.partition);
     }
     note_fork(cx, id);
-    // It has voted across what it took for a gap. A leader would have to fill that with empty steps.
+    // It may have accepted steps of the other branch, taking the missing predecessors for a gap. If it kept
+    // them, a leader of its own branch would have to commit empty steps up to their indexes.
     let _ = cx.store.drop_accepted(id, &|step| own.lacks(step.before()) && !theirs.lacks(step.before()));
     false
 }
@@ -112,7 +113,8 @@ pub fn choose(cx: &mut Context, id: JournalId, sources: &[(MemberId, &History)])
             note_fork(cx, id);
             return Choice::Wait;
         }
-        // What it holds from before would otherwise pass for the later state.
+        // A new or refilling owner may still hold an old branch. That must go, or it could pass for the
+        // newer.
         (cx.is_refilling() || (is_synced(cx, id) && !is_complete_owner(cx, id)))
             && latest.is_some_and(|latest| latest.is_forked_from(&own))
     };

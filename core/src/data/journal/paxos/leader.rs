@@ -20,7 +20,8 @@ use crate::message::{Ballot, OpId, RefusedWhy, Step, Votes};
 use crate::version::Hlc;
 use alloc::vec::Vec;
 
-/// The nonce of a ballot differs in this bit if no other node was to vote under it.
+/// A sole owner flips this bit in the nonce of its ballots. So it can tell them from ballots that it has made
+/// among several owners.
 const SOLE_OWNER_BIT: u64 = 1;
 
 #[derive(Debug, Clone)]
@@ -99,8 +100,9 @@ impl Leader {
         Ballot { round, member: cx.me().0, nonce }
     }
 
-    /// Returns a sole owner's ballot. It keeps one that it has made as the sole owner since this start. Under
-    /// any other, a former acceptor may hold a step for the next index.
+    /// Returns a sole owner's ballot. It keeps one that it has made as the sole owner since this start, even
+    /// across terms. Only its own acceptor has seen that one, and if the acceptor holds a step, `prepare`
+    /// takes a new ballot. Under any other ballot a former owner may hold a step for the next index.
     #[inline]
     pub fn sole_ballot(&self, cx: &mut Context, id: JournalId) -> Ballot {
         let promised = cx.store.journal(id).state.promised;
@@ -276,7 +278,7 @@ impl Leader {
         }
     }
 
-    /// Gives up its ballot. A step that it has proposed may still be recovered.
+    /// Gives up its ballot, under which nothing more is proposed. Its last proposal may still be recovered.
     pub fn end_term(&mut self, id: JournalId) {
         self.journals.get_mut(id).term = None;
     }

@@ -15,37 +15,68 @@
 //!    ├── Commit(step id) ──────────────────────▶ │  apply it
 //! ```
 //!
+//! The roles are in `acceptor.rs`, `leader.rs` with `term.rs`, and `follower.rs`. [`Paxos`] in `roles.rs`
+//! passes each message to its role, and `state_machine.rs` is all that they know of their user.
+//!
 //! A step's id is its index and its *name*, which is the ballot under which it was first proposed. It keeps
 //! that name when a later leader recovers it. Ids sort by name, then by index. Each step also names its
 //! predecessor (`Step::before`), so an id stands for the whole log up to that step.
 //!
 //! # The rules that make it safe
 //!
-//! 1. **A step is committed once a majority has accepted it**, of both sets of owners while a partition
-//!    moves. No client is answered earlier (`Leader::on_accepted`).
-//! 2. **An acceptor never votes below its promise, and no vote leaves before it is durable** (`acceptor.rs`).
-//! 3. **An acceptor accepts across a gap, and keeps a step at each index until it has applied that index.**
-//!    So an owner that lags votes at once (`Acceptor::on_accept`).
-//! 4. **A new leader first applies what a majority has applied, and proposes again what may be committed**
-//!    (`Term::recover`).
-//! 5. **One ballot proposes one successor of a step, and no step has a smaller name than its predecessor**
-//!    (`Term::check_proposal`). Owners rely on that order when they compare how far they are.
-//! 6. **A step is applied only when its id is known to be committed**, not its index alone, and only on top
-//!    of its predecessor (`Follower::next_committed`).
-//! 7. **Messages name the epoch in which the owners last changed.** An acceptor that knows other owners does
-//!    not vote (`owners::check_epoch`), and a new owner's vote counts only after `vote_transfer.rs`.
-//! 8. **A read waits until its node has applied all that a majority had accepted** (`read_index.rs`).
+//! 1. **A step is committed once a majority has accepted it under one ballot** (`Term::on_accepted`). Only
+//!    that makes a `Committed`, without which no client is answered (`Paxos::finish`).
+//! 2. **An acceptor never votes below its promise, and its votes are on disk before they leave**
+//!    (`acceptor.rs`).
+//! 3. **An acceptor accepts across a gap, and keeps its step for an index until it has applied that index**
+//!    or accepts another under a greater ballot (`Acceptor::on_accept`). So an owner that lags votes at once.
+//! 4. **A new leader gets the promises of a majority, applies all that any of them has applied, and proposes
+//!    again what may be committed** (`Term::recover`).
+//! 5. **A step is proposed only on top of a committed one, and one ballot proposes one successor of a step.**
+//!    A leader that gives a proposal up ends its term (`Leader::end_term`).
+//! 6. **No step has a smaller name than its predecessor**, so the greater of two ids is further along. A
+//!    leader that has applied a step of a greater ballot steps down (`Leader::advance`).
+//!    `Term::check_proposal` asserts this rule and the one before.
+//! 7. **A step is applied only when its id is known to be committed**, and only on top of its predecessor
+//!    (`Follower::apply`). A node knows that from its own count of votes (`Paxos::on_vote`), from the word
+//!    of a peer (`Follower::next_committed`), or because it has fetched the step from an owner that had
+//!    applied it.
+//! 8. **Votes count only among one set of owners** (`owners::check_epoch`). While a partition moves, a step
+//!    needs a majority of the old owners and one of the new. The move ends only when every majority of the
+//!    new owners would find each committed step (`vote_transfer.rs`).
+//! 9. **A read waits until its node has applied all that a majority had accepted** (`read_index.rs`).
 //!
-//! Assertions guard these rules on this node's own state and output. Bytes from a peer or a disk never fail
+//! A *sole owner* is a majority by itself. It skips both phases, and applies its step at once. The state
+//! machine holds the answers back until that write is on disk. Fetches do not wait for that, which can fork a
+//! journal that begins to move at the moment of a power cut (`docs/known-issues.md`).
+//!
+//! The rules assume that a disk keeps what was synced. A keyspace may choose to vote before the sync, and an
+//! operator may restore an old data folder. Then acknowledged writes can be lost, and two owners can apply
+//! different steps at one index. `forks.rs` deals with that.
+//!
+//! Assertions guard the rules on this node's own state and output. Bytes from a peer or a disk never fail
 //! one. `cx.has_bug(…)` is always false in the product: test builds use it to break a rule on purpose, and so
 //! prove that the simulator notices.
 //!
 //! # What it builds on
 //!
-//! The durable state of a journal is in `cx.store` (`data/store/steps.rs`): the promised ballot, the accepted
-//! steps by index, and the last applied step with the records that result. Each write to it is atomic, and
-//! the writes of a shard become durable in order. An `Electorate` (`quorum/electorate.rs`) counts majorities.
-//! A node sends messages to itself like to any other owner, so its own vote takes the same path.
+//! | name | meaning |
+//! | --- | --- |
+//! | shard | one thread's part of a node, with a store of its own and many journals |
+//! | partition, keyspace | a range of keys with its owners; a database. Each pair has one journal |
+//! | `cx.store` | the durable state (`store/steps.rs`). Writes are atomic, and become durable in order |
+//! | `applied()` | the id of the last step that the records show |
+//! | `newest()` | the same, or the id of the next step while that is large and applied in slices |
+//! | `Head` | an owner's `applied()`, and the last index that it has applied or accepted |
+//! | `Ballot` | a round, a member, and a nonce of the member's start; ballots sort in that order |
+//! | `Electorate` | the acceptors. `is_decided(f)` says whether those for which `f` holds are a quorum |
+//! | `since` | the epoch of the topology in which a partition's electorate or settings last changed |
+//! | nudge | asks a leader to commit up to an index although no client waits |
+//! | register | a key of the first release of strong keyspaces. A journal's first steps import those |
+//! | at risk, merging | states of a partition after a loss or a fork, in which nobody leads |
+//!
+//! A node sends messages to itself like to any other owner, so its own vote takes the same path. It gets them
+//! in order, and before its leader has another turn.
 //!
 //! Source: Lamport, "Paxos Made Simple", §3. Differs: a journal has one uncommitted proposal at a time. Reads
 //! follow Raft's thesis, §6.4, but run at any owner.
@@ -61,8 +92,8 @@ mod owners;
 mod progress;
 mod proposal;
 mod read_index;
-mod replica;
 mod reply_to;
+mod roles;
 mod space;
 mod state_machine;
 mod term;
@@ -76,8 +107,8 @@ pub use owners::{
     is_sole_owner, is_unused, may_lead, nearest,
 };
 pub use proposal::Committed;
-pub use replica::{Replica, Turn};
 pub use reply_to::{ReplyTo, Unsynced};
+pub use roles::{Paxos, Turn};
 pub use space::{lacks_own_space, purpose_of};
 pub use state_machine::{Reader, StateMachine};
 pub use term::RegisterPage;

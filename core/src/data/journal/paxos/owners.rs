@@ -1,8 +1,14 @@
 //! Who takes part in a journal, by the latest view of the cluster: who votes, who may lead, and who answers.
 //!
-//! Owners change in three epochs of the topology. First the old owners vote alone. While the partition moves,
-//! a step needs a majority of the old owners and one of the `next` owners. Then the new owners vote alone.
-//! Each change gives the partition a new `since`, and votes under different values of it are never added up.
+//! A move has three stages. First the old owners vote alone. Then a step needs a majority of the old owners
+//! and one of the `next` owners. At last the new owners vote alone. Each stage gives the partition a new
+//! `since`, and votes under different values of it are never added up.
+//!
+//! A node that has lost its store comes back with a new store id, and the topology marks it as *refilling*
+//! before it takes part again. Its votes do not count until it is refilled. Both changes raise `since` too.
+//!
+//! A `RefusedWhy` tells the peer what to do, not the exact cause: with `Overloaded` it asks again soon, and
+//! with `NotOwner` or `Refilling` it turns to another owner.
 
 use crate::base::{Bug, Epoch, MemberId, Members, Order, PartitionId};
 use crate::data::client::Refusal;

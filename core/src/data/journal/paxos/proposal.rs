@@ -110,10 +110,13 @@ impl Proposal {
         !self.full.contains(&acceptor) && cx.view().is_usable(acceptor)
     }
 
-    /// Returns the acceptors that may be asked now. Those that may lack space go first, until the others
-    /// would make a majority with them. If they refuse, no owner holds the step, and it need not be recovered
-    /// into their reserve. While `is_new`, an announced step is not sent to this node, so that the
-    /// announcement leaves.
+    /// Returns the acceptors that may be asked now.
+    ///
+    /// Acceptors that may lack space are asked first, until a majority is certain. If they refuse, no owner
+    /// holds the step, and it can be given up. Had another stored it, the next leader would have to recover
+    /// it into the reserve of the full disks.
+    ///
+    /// While an announced step `is_new`, this node is left out: storing it would delay the announcement.
     pub fn due_acceptors(
         &self,
         cx: &Context,

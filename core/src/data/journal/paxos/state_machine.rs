@@ -14,15 +14,16 @@ use bytes::Bytes;
 pub trait StateMachine {
     type Reader: Reader;
 
-    /// A journal has work, and wants a call of `Replica::advance` later in this turn.
+    /// A journal has work, and wants a call of `Paxos::advance` later in this turn.
     fn schedule(&mut self, id: JournalId);
 
     /// This node's proposal is about to go to the acceptors, so its requests may take effect from now on. If
     /// it `is_announced`, storing it will hold this node up.
     fn on_proposed(&mut self, cx: &mut Context, id: JournalId, is_announced: bool);
 
-    /// This node's proposal is committed, so its requests may be answered. `op` names it in traces. Returns
-    /// whether further requests wait.
+    /// This node's proposal is committed, so its requests may be answered. A sole owner's step is not on disk
+    /// yet, so answers must wait for `Store::is_applied_safe`. `op` names the step in traces. Returns whether
+    /// further requests wait.
     fn on_committed(&mut self, cx: &mut Context, id: JournalId, op: OpId, committed: &Committed) -> bool;
 
     /// The acceptors in `full` have no space for this node's proposal. `on_term_ended` follows.

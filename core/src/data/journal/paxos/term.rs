@@ -177,7 +177,9 @@ impl Term {
 
         let is_behind = counted().any(|(_, votes)| votes.head.applied > applied);
         if is_behind && !cx.has_bug(Bug::ProposerDoesNotCatchUp) {
-            // The fetch that their promises began has failed. The next tick asks for promises again.
+            // Each promise makes the follower fetch what its acceptor has applied, and `Leader::advance`
+            // waits for that. So that fetch was given up. The next tick asks for promises again, which brings
+            // new sources.
             self.progress.clear();
             self.phase = Phase::preparing(applied.index);
             return Recovery::Wait;
@@ -186,7 +188,7 @@ impl Term {
             return Recovery::PrepareAgain;
         }
 
-        // The applied step is committed, so a step that names another predecessor can never be.
+        // A step with another predecessor belongs to another branch of a fork, and cannot continue this log.
         let successor = |votes: &Votes| votes.next.clone().filter(|(_, step)| step.before() == applied);
         let held = counted()
             .filter(|(member, _)| *member == cx.me() || !cx.has_bug(Bug::OnlyOwnStepsRecovered))

@@ -1,11 +1,17 @@
-//! An owner that is new to a partition, or has lost its store, takes over the votes of other owners before
-//! its own count: their promises, the steps that they have applied, and those that they have only accepted.
+//! Carries the votes of a journal over a change of its owners.
 //!
-//! `repair/transfer.rs` names the *sources*: enough owners to meet every majority, each of which has adopted
-//! the epoch of the change. So a step that was committed before the change is at one of them. A step that is
-//! committed later needs a majority of the new owners anyway. The transfer needs no ballot, and works also
-//! where too few owners are left for one. The topology ends the move or the refill only after
-//! [`Inherited::All`].
+//! An *heir* takes over the promises of other owners, the steps that they have applied, and those that they
+//! have only accepted. Each owner that is new to a partition is an heir, and so is one that has lost its
+//! store. If the set of owners shrinks, all that remain are heirs.
+//!
+//! `repair/transfer.rs` names the *sources*: enough old owners to meet every majority of those. A source
+//! answers only once it has adopted the epoch of the change. So a step that was committed before the change
+//! is at one of them, and then at every heir. A step that is committed later has a majority of the new owners
+//! anyway.
+//!
+//! The topology ends the move or the refill only after each heir has reached [`Inherited::All`], and synced.
+//! Until then a new owner's vote counts only beside a majority of the old owners, and a refilling one's not
+//! at all. The transfer needs no ballot, so it works also where too few owners are left for one.
 
 use super::forks::{Choice, choose};
 use super::owners::{has_void_data, is_unused};
@@ -96,8 +102,8 @@ impl VoteTransfer {
                     continue;
                 }
                 inherited = Inherited::Open;
-                // It also asks while it fetches, for if the source is gone, what that had applied may be gone
-                // too.
+                // It keeps asking while the follower fetches the source's applied steps. Otherwise it would
+                // wait for ever if the source died, and nobody else had those steps.
                 let is_late = |it: &Question| {
                     it.sent_at + VOTE_TRANSFER_RETRY_AFTER <= now
                         && !cx.transport.is_receiving(source, partition)

@@ -30,7 +30,7 @@ use crate::version::Hlc;
 use alloc::vec::Vec;
 
 #[derive(Debug, Clone)]
-pub struct Replica<M: StateMachine> {
+pub struct Paxos<M: StateMachine> {
     acceptor: Acceptor,
     leader: Leader,
     follower: Follower,
@@ -41,7 +41,7 @@ pub struct Replica<M: StateMachine> {
     vote_transfer: VoteTransfer,
 }
 
-/// A step that the leader wants the state machine to make, and to pass to [`Replica::propose`].
+/// A step that the leader wants the state machine to make, and to pass to [`Paxos::propose`].
 pub enum Turn {
     /// A step of requests. With `is_nudged` one is wanted even if it is empty.
     Build { is_nudged: bool },
@@ -49,10 +49,10 @@ pub enum Turn {
     Import(Ballot, Vec<RegisterPage>),
 }
 
-impl<M: StateMachine> Replica<M> {
+impl<M: StateMachine> Paxos<M> {
     /// `nonce` is a random number that differs with each start of the node.
-    pub fn new(nonce: u64) -> Replica<M> {
-        Replica {
+    pub fn new(nonce: u64) -> Paxos<M> {
+        Paxos {
             acceptor: Acceptor::new(),
             leader: Leader::new(nonce),
             follower: Follower::default(),
@@ -122,7 +122,8 @@ impl<M: StateMachine> Replica<M> {
             Message::Refused(why) => self.on_refused(cx, machine, from, why),
             Message::Nudge { through } => self.on_nudge(cx, machine, id, through),
             Message::Keys { from: first, entries, next, .. } => {
-                if self.leader.on_registers(cx, from, first, (entries, next)) {
+                let is_new = self.leader.on_registers(cx, from, first, (entries, next));
+                if is_new {
                     machine.schedule(id);
                 }
             }
@@ -179,7 +180,7 @@ impl<M: StateMachine> Replica<M> {
         checked.map_err(|why| self.step_down(cx, machine, id, Decline::Refused(why))).is_ok()
     }
 
-    /// Does the next thing that the leader can do, after [`Replica::stays_leader`].
+    /// Does the next thing that the leader can do, after [`Paxos::stays_leader`].
     pub fn advance(
         &mut self,
         cx: &mut Context,
@@ -598,7 +599,7 @@ impl<M: StateMachine> Replica<M> {
 
     // --- reading ---
 
-    /// Keeps a read for the next [`Replica::begin_reads`].
+    /// Keeps a read for the next [`Paxos::begin_reads`].
     pub fn add_reader(&mut self, id: JournalId, reader: M::Reader) {
         self.read_index.add(id, reader);
     }
@@ -655,8 +656,9 @@ impl<M: StateMachine> Replica<M> {
         }
     }
 
-    /// The present epoch has changed only settings of these partitions and their journals. So their snapshots
-    /// go on, and their forks stay known.
+    /// The present epoch has raised the `since` of these partitions only as a *fence*: it keeps owners with
+    /// old settings from voting. The owners are the same, so the snapshots of their journals go on, and forks
+    /// stay known.
     pub fn pass_fence(&mut self, cx: &mut Context, ids: &[JournalId], partitions: &[PartitionId]) {
         ids.iter().for_each(|id| self.follower.keep_through(*id, cx.epoch()));
         forks::keep_through_epoch(cx, partitions);
