@@ -194,6 +194,28 @@ fn the_parts_of_a_shard_own_their_state() {
 }
 
 #[test]
+fn the_durations_of_journals_stand_in_one_file() {
+    let is_timed = |file: &&PathBuf| {
+        ["journal", "transport"].iter().any(|it| file.starts_with(format!("core/src/data/{it}")))
+    };
+    let mut problems = Vec::new();
+    for file in core_files().iter().filter(is_timed) {
+        for (number, line) in code_lines(&read(file)) {
+            let mut arguments =
+                ["::from_millis(", "::from_secs("].iter().flat_map(|it| line.split(it).skip(1));
+            let is_constant = line.contains("const ") && line.contains(": Micros");
+            if is_constant || arguments.any(|it| it.starts_with(|c: char| c.is_ascii_digit())) {
+                problems.push(format!(
+                    "{}:{number}: name this duration in core/src/data/timing.rs",
+                    file.display()
+                ));
+            }
+        }
+    }
+    fail(&problems);
+}
+
+#[test]
 fn core_uses_nothing_that_would_make_it_undecided() {
     let banned = [
         ("std::collections::HashMap", "use BTreeMap, or hashbrown where its order never gets out"),
