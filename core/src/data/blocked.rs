@@ -1,7 +1,7 @@
 //! A client's blocking command, such as `BLPOP`: which requests it makes, and when it is over. The server and the simulator drive it.
 //!
 //! It reads its keys, and sends an ordinary pop when it sees an element. Otherwise it waits until its shard says that it should look again
-//! (`journal/waiting.rs`). So no owner hands an element to a waiter, and nothing has to be handed over when a proposer dies.
+//! (`journal/waiters.rs`). So no owner hands an element to a waiter, and nothing has to be handed over when a leader dies.
 //!
 //! **A pop that is under way is awaited**, also when the time is over: the answer is its element, nothing, or that nobody knows.
 //!

@@ -1,5 +1,5 @@
 //! Merges the registers in which format 1 keeps strong keys. They take no more votes, but until a journal has imported them
-//! (`journal/importing.rs`) they move with their partition, and anti-entropy sends them.
+//! (`journal/migrate/import.rs`) they move with their partition, and anti-entropy sends them.
 
 use super::context::{Ack, Context, Origin, refusal_of};
 use super::store::key::place_of;

@@ -103,7 +103,7 @@ impl Loss {
             down: names(&|member| view.liveness_of(member.id) != Liveness::Up && !member.is_given_up()),
         }
     }
-    /// The branches that accepting the loss drops, given what the members hold. `data/journal/forks.rs` picks them by the same rule.
+    /// The branches that accepting the loss drops, given what the members hold. `data/journal/paxos/forks.rs` picks them by the same rule.
     pub fn dropped(view: &ClusterView, held: &[(MemberId, Histories)]) -> Vec<Dropped> {
         let Merge { unnoted, at_risk, old_copies } = Merge::of(view);
         let old_copies = [&old_copies[..], &view.extension.old_copies].concat();
