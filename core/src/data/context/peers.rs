@@ -70,26 +70,28 @@ impl Context {
         if to == self.me {
             return self.send(to, id.partition, DataMessage::Journal(packet));
         }
-        self.transport.send(to, id.partition, packet, &mut self.op_ids);
+        if let Some(packet) = self.transport.send(to, id.partition, packet, &mut self.op_ids) {
+            self.send(to, id.partition, DataMessage::Journal(packet));
+        }
         self.drain_transport();
     }
 
-    /// Takes a packet about a journal. Returns what the journals have to handle, if anything.
+    /// See [`transport::Transport::receive`].
     #[inline]
     pub fn receive_journal(
         &mut self,
         from: MemberId,
         partition: PartitionId,
-        packet: JournalPacket,
-    ) -> Option<JournalPacket> {
+        packet: &mut JournalPacket,
+    ) -> bool {
         self.saw_epoch(from, packet.since);
         let is_chunk = matches!(packet.message, JournalMessage::Chunk { .. });
-        let packet = self.transport.receive(from, partition, packet, &mut self.op_ids);
+        let is_for_journals = self.transport.receive(from, partition, packet, &mut self.op_ids);
         self.drain_transport();
-        if let Some(whole) = packet.as_ref().filter(|_| is_chunk) {
-            self.saw_epoch(from, whole.since);
+        if is_chunk && is_for_journals {
+            self.saw_epoch(from, packet.since);
         }
-        packet
+        is_for_journals
     }
 
     /// Sends the heartbeats that are due, and leaves `outstanding` sorted.
@@ -105,7 +107,15 @@ impl Context {
         self.drain_transport();
     }
 
+    #[inline]
     fn drain_transport(&mut self) {
+        if self.transport.has_outputs() {
+            self.perform_transport_outputs();
+        }
+    }
+
+    #[cold]
+    fn perform_transport_outputs(&mut self) {
         while let Some(output) = self.transport.poll() {
             match output {
                 transport::Output::Send(to, partition, packet) => {

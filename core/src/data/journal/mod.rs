@@ -195,8 +195,10 @@ impl Journals {
 
     // --- peers ---
 
-    pub fn on_message(&mut self, cx: &mut Context, head: Envelope, packet: JournalPacket) {
-        let Some(packet) = cx.receive_journal(head.from, head.partition, packet) else { return };
+    pub fn on_message(&mut self, cx: &mut Context, head: Envelope, mut packet: JournalPacket) {
+        if !cx.receive_journal(head.from, head.partition, &mut packet) {
+            return;
+        }
         let JournalPacket { op, since, keyspace, message, .. } = packet;
         let id = JournalId { partition: head.partition, keyspace };
         let (from, parts) = (ReplyTo { id, member: head.from, op }, &mut self.parts);

@@ -188,7 +188,14 @@ impl<T: Default> ByJournal<T> {
     /// Made if there is none.
     #[inline]
     pub fn get_mut(&mut self, id: JournalId) -> &mut T {
-        self.place(id).get_or_insert_default()
+        if self.get(id).is_none() {
+            self.insert_default(id);
+        }
+        self.0[usize::from(id.keyspace.0)][usize::from(id.partition.0)].as_mut().expect("it was just made")
+    }
+    #[cold]
+    fn insert_default(&mut self, id: JournalId) {
+        *self.place(id) = Some(Box::default());
     }
     pub fn remove(&mut self, id: JournalId) {
         *self.place(id) = None;

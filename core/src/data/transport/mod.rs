@@ -78,6 +78,10 @@ struct Link {
     incoming: Incoming,
 }
 
+fn lane_of(member: MemberId, partition: PartitionId, shard_count: u8) -> Lane {
+    (member, PartitionId(partition.0 % u16::from(shard_count)))
+}
+
 impl Transport {
     pub fn new(now: Micros, config: &Config) -> Transport {
         Transport {
@@ -111,6 +115,10 @@ impl Transport {
     }
 
     #[inline]
+    pub fn has_outputs(&self) -> bool {
+        !self.outputs.is_empty()
+    }
+
     pub fn poll(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
@@ -120,15 +128,13 @@ impl Transport {
     /// Returns the shard of a member that serves a partition. Until the member has told its number of shards,
     /// that is taken to be this node's.
     pub fn lane(&self, member: MemberId, partition: PartitionId) -> Lane {
-        let count = self.lane_counts.get(&member).copied().unwrap_or(self.shard_count);
-        (member, PartitionId(partition.0 % u16::from(count)))
+        lane_of(member, partition, self.lane_counts.get(&member).copied().unwrap_or(self.shard_count))
     }
 
     /// Like [`Transport::lane`], but the partitions of one result share a shard whatever the member's number
     /// of shards turns out to be.
     pub fn sure_lane(&self, member: MemberId, partition: PartitionId) -> Lane {
-        let count = self.lane_counts.get(&member).copied().unwrap_or(ShardIndex::COUNT_MAX);
-        (member, PartitionId(partition.0 % u16::from(count)))
+        lane_of(member, partition, self.lane_counts.get(&member).copied().unwrap_or(ShardIndex::COUNT_MAX))
     }
 
     fn view(&self) -> &ClusterView {
@@ -237,18 +243,28 @@ impl Transport {
         JournalPacket { op, since, keyspace: id.keyspace, is_degraded: false, shard_count, message }
     }
 
-    /// Sends a packet to another node: at once, in chunks, or behind the chunks of the same journal.
-    pub fn send(&mut self, to: MemberId, partition: PartitionId, mut packet: JournalPacket, ops: &mut OpIds) {
+    /// Takes a packet for another node. Returns it if it can be sent at once, as most can. Otherwise it goes
+    /// in chunks, or behind the chunks of the same journal.
+    #[inline]
+    pub fn send(
+        &mut self,
+        to: MemberId,
+        partition: PartitionId,
+        mut packet: JournalPacket,
+        ops: &mut OpIds,
+    ) -> Option<JournalPacket> {
         let (lane, weight) = (self.lane(to, partition), packet.weight());
-        self.prepare(lane, &mut packet, weight);
-        let id = JournalId { partition, keyspace: packet.keyspace };
-        let must_wait = || self.links.get(&lane).is_some_and(|link| link.outgoing.holds(id));
+        let (id, is_large) =
+            (JournalId { partition, keyspace: packet.keyspace }, chunks::is_large(weight, self.chunk_bytes));
+        let outgoing = self.prepare(lane, &mut packet, weight);
         let is_own = matches!(packet.message, Message::Heartbeat(_) | Message::HeartbeatAck { .. });
-        if is_own || !(chunks::is_large(weight, self.chunk_bytes) || must_wait()) {
-            self.outputs.push_back(Output::Send(to, partition, packet));
-        } else if self.link_mut(lane).outgoing.push(partition, packet, weight) {
+        if is_own || !(is_large || outgoing.holds(id)) {
+            return Some(packet);
+        }
+        if outgoing.push(partition, packet, weight) {
             self.send_chunks(lane, ops);
         }
+        None
     }
 
     /// Sends a message of the transport itself, which waits behind no other.
@@ -262,18 +278,19 @@ impl Transport {
     }
 
     /// Marks a packet if this shard is degraded, and notes that the peer owes an answer if it is a question.
-    fn prepare(&mut self, lane: Lane, packet: &mut JournalPacket, weight: usize) {
-        let is_overdue = self.links.get(&lane).is_some_and(|link| self.overdue_by(lane.0, link).is_some());
-        packet.is_degraded = is_overdue || self.is_disk_hung();
-        if packet.message.is_question() {
-            let (now, is_heartbeat) = (self.now, matches!(packet.message, Message::Heartbeat(_)));
-            self.link_mut(lane).health.on_asked(now, is_heartbeat, weight);
+    /// Returns the queue of its lane.
+    fn prepare(&mut self, lane: Lane, packet: &mut JournalPacket, weight: usize) -> &mut Outgoing {
+        let (now, now_for_peer, is_question) = (self.now, self.now_for(lane.0), packet.message.is_question());
+        packet.is_degraded = self.is_disk_hung();
+        if is_question {
             self.tick_soon();
         }
-    }
-
-    fn overdue_by(&self, member: MemberId, link: &Link) -> Option<Micros> {
-        link.health.is_owing().then(|| link.health.overdue_by(self.now, self.now_for(member)))?
+        let Link { health, outgoing, .. } = self.link_mut(lane);
+        packet.is_degraded |= health.overdue_by(now, now_for_peer).is_some();
+        if is_question {
+            health.on_asked(now, matches!(packet.message, Message::Heartbeat(_)), weight);
+        }
+        outgoing
     }
 
     /// Sends as much of a lane's queue as its window allows.
@@ -300,57 +317,73 @@ impl Transport {
 
     // --- receiving ---
 
-    /// Takes a packet from a peer. Returns what the journals have to handle: the packet itself, or the
-    /// message that a chunk has completed.
+    /// Takes a packet from a peer, and returns whether the journals have to handle it. A chunk that completes
+    /// a message is replaced by that message.
     #[inline]
     pub fn receive(
         &mut self,
         from: MemberId,
         partition: PartitionId,
-        packet: JournalPacket,
+        packet: &mut JournalPacket,
         ops: &mut OpIds,
-    ) -> Option<JournalPacket> {
+    ) -> bool {
         if from != self.view().me || matches!(packet.message, Message::HeartbeatAck { .. }) {
-            self.on_heard(from, partition, &packet);
+            self.on_heard(from, partition, packet);
         }
-        let (now, op) = (self.now, packet.op);
         match packet.message {
-            Message::Chunk { offset, total, bytes } => {
-                let incoming = &mut self.link_mut(self.lane(from, partition)).incoming;
-                let (through, whole) = incoming.on_chunk(now, op, offset as usize, total as usize, bytes)?;
-                self.note_large_work(through);
-                self.tick_soon();
-                let id = JournalId { partition, keyspace: packet.keyspace };
-                self.send_at_once(from, id, op, Message::ChunkAck { through: through as u32 });
-                whole
+            Message::Chunk { .. } => {
+                self.on_chunk(from, partition, packet).map(|whole| *packet = whole).is_some()
             }
             Message::ChunkAck { through } => {
-                let lane = self.lane(from, partition);
-                let link = self.link_mut(lane);
-                if link.outgoing.on_ack(op, through as usize) {
-                    // With the last chunk the peer has all of them to store.
-                    link.health.excuse_until(now + time_to_store(through as usize));
-                    self.send_chunks(lane, ops);
-                }
-                None
+                self.on_chunk_ack(self.lane(from, partition), packet.op, through as usize, ops);
+                false
             }
             Message::HeartbeatAck { .. } => {
                 let lane = self.lane(from, partition);
-                if self.link_mut(lane).outgoing.rewind_if_lost(op) {
+                if self.link_mut(lane).outgoing.rewind_if_lost(packet.op) {
                     self.send_chunks(lane, ops);
                 }
-                Some(packet)
+                true
             }
-            _ => Some(packet),
+            _ => true,
+        }
+    }
+
+    /// Acknowledges a chunk, and returns the message that it completes.
+    fn on_chunk(
+        &mut self,
+        from: MemberId,
+        partition: PartitionId,
+        packet: &JournalPacket,
+    ) -> Option<JournalPacket> {
+        let Message::Chunk { offset, total, ref bytes } = packet.message else { return None };
+        let (now, incoming) = (self.now, &mut self.link_mut(self.lane(from, partition)).incoming);
+        let (through, whole) =
+            incoming.on_chunk(now, packet.op, offset as usize, total as usize, bytes.clone())?;
+        self.note_large_work(through);
+        self.tick_soon();
+        let id = JournalId { partition, keyspace: packet.keyspace };
+        self.send_at_once(from, id, packet.op, Message::ChunkAck { through: through as u32 });
+        whole
+    }
+
+    fn on_chunk_ack(&mut self, lane: Lane, name: OpId, through: usize, ops: &mut OpIds) {
+        let (now, link) = (self.now, self.link_mut(lane));
+        if link.outgoing.on_ack(name, through) {
+            // With the last chunk the peer has all of them to store.
+            link.health.excuse_until(now + time_to_store(through));
+            self.send_chunks(lane, ops);
         }
     }
 
     fn on_heard(&mut self, from: MemberId, partition: PartitionId, packet: &JournalPacket) {
         let (now, count) = (self.now, packet.shard_count.max(self.shard_count));
-        if self.lane_counts.insert(from, count).unwrap_or(self.shard_count) != count {
+        if self.lane_counts.get(&from) != Some(&count)
+            && self.lane_counts.insert(from, count).unwrap_or(self.shard_count) != count
+        {
             self.links.retain(|(member, _), _| *member != from);
         }
-        let link = self.link_mut(self.lane(from, partition));
+        let link = self.link_mut(lane_of(from, partition, count));
         link.health.on_heard(now, packet.is_degraded);
         if let Message::HeartbeatAck { busy_ms, .. } = packet.message {
             link.heartbeats.on_ack(packet.op);
@@ -395,7 +428,10 @@ impl Transport {
         }
         let (now, link) = (self.now, &self.links[&lane]);
         let is_in_doubt = link.health.is_in_doubt(self.now_for(member)) || link.outgoing.is_busy();
-        let is_lost = self.overdue_by(member, link).is_some_and(|by| by >= OUTGOING_CHUNKS_KEPT_FOR);
+        let is_lost = link
+            .health
+            .overdue_by(now, self.now_for(member))
+            .is_some_and(|by| by >= OUTGOING_CHUNKS_KEPT_FOR);
         if is_in_doubt || link.health.is_owing() || link.incoming.is_busy() {
             self.tick_soon();
         }

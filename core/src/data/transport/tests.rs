@@ -31,8 +31,8 @@ fn ends() -> [End; 2] {
 impl End {
     fn send(&mut self, id: JournalId, op: OpId, message: Message) -> Packets {
         let packet = self.transport.packet(id, op, message);
-        self.transport.send(self.peer, id.partition, packet, &mut self.ops);
-        self.sent()
+        let at_once = self.transport.send(self.peer, id.partition, packet, &mut self.ops);
+        at_once.map(|packet| (id.partition, packet)).into_iter().chain(self.sent()).collect()
     }
 
     fn sent(&mut self) -> Packets {
@@ -45,9 +45,10 @@ impl End {
 
     /// Returns the messages that the journals would get.
     fn receive(&mut self, packets: Packets) -> Vec<Message> {
-        let receive =
-            |(partition, packet)| self.transport.receive(self.peer, partition, packet, &mut self.ops);
-        packets.into_iter().filter_map(receive).map(|packet| packet.message).collect()
+        let receive = |(partition, mut packet)| {
+            self.transport.receive(self.peer, partition, &mut packet, &mut self.ops).then_some(packet.message)
+        };
+        packets.into_iter().filter_map(receive).collect()
     }
 
     /// Lets time pass with a tick every 20 ms, and returns what was sent.

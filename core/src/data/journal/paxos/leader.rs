@@ -9,7 +9,7 @@ use super::owners::{electorate, is_answering, is_sole_owner};
 use super::proposal::{Committed, Proposal};
 use super::reply_to::ReplyTo;
 use super::term::{Phase, Recovery, RegisterPage, Term};
-use crate::base::{Bug, MemberId, Members, Micros};
+use crate::base::{Bug, Members, Micros};
 use crate::data::context::Context;
 use crate::data::pending::{Ops, PartId};
 use crate::data::store::{ByJournal, JournalId};
@@ -416,11 +416,6 @@ impl Leader {
     /// Whether this is the ballot of its present term.
     pub fn has_ballot(&mut self, id: JournalId, ballot: Ballot) -> bool {
         self.term_mut(id).is_some_and(|term| term.ballot() == ballot)
-    }
-
-    /// Returns the acceptors of its term, without this node.
-    pub fn peers(&self, id: JournalId, me: MemberId) -> Members {
-        self.term(id).iter().flat_map(|term| term.acceptors().members()).filter(|it| *it != me).collect()
     }
 
     pub fn op(&self, id: JournalId) -> Option<OpId> {

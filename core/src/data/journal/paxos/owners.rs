@@ -31,6 +31,7 @@ pub fn electorate(cx: &Context, partition: PartitionId) -> Electorate {
 }
 
 /// Checks that this node may vote in a journal for a peer that has known the owners `since` that epoch.
+#[inline]
 pub fn check_epoch(cx: &Context, id: JournalId, since: Epoch) -> Result<(), RefusedWhy> {
     let known = cx.partition(id.partition).since;
     if since < known {
@@ -51,6 +52,7 @@ pub fn check_epoch(cx: &Context, id: JournalId, since: Epoch) -> Result<(), Refu
 }
 
 /// Checks that this node may vote in a journal among the owners that it knows.
+#[inline]
 pub fn check_own_epoch(cx: &Context, id: JournalId) -> Result<(), RefusedWhy> {
     check_epoch(cx, id, cx.partition(id.partition).since)
 }

@@ -8,7 +8,7 @@ use super::follower::{Applied, Follower};
 use super::forks;
 use super::leader::{Action, Demand, Leader, LeaderStatus};
 use super::leadership::Leadership;
-use super::owners::{check_epoch, check_own_epoch, has_void_data, is_sole_owner, may_lead};
+use super::owners::{check_epoch, check_own_epoch, electorate, has_void_data, is_sole_owner, may_lead};
 use super::proposal::{Committed, Proposal};
 use super::read_index::{self, Heads, Queries, ReadIndex};
 use super::reply_to::ReplyTo;
@@ -260,7 +260,7 @@ impl<M: StateMachine> Paxos<M> {
     fn on_vote(&mut self, cx: &mut Context, machine: &mut M, from: ReplyTo, vote: (Ballot, u64)) {
         let (id, truncate_to) = (from.id, self.follower.truncate_to(from.id));
         let Some(committed) = self.leader.on_accepted(cx, from, vote, truncate_to) else { return };
-        let (step, peers) = (committed.step(), self.leader.peers(id, cx.me()));
+        let (step, me) = (committed.step(), cx.me());
         self.follower.learn(id, step.id, from.member, 0);
         let is_next = cx.store.journal(id).applied() == step.before();
         if !is_next || self.apply(cx, machine, id, step, Purpose::Removal).is_err() {
@@ -269,7 +269,7 @@ impl<M: StateMachine> Paxos<M> {
             self.leader.end_term(id);
         }
         // The next `Accept` tells it too, but a read at a node that has just got its answer should not wait.
-        for peer in peers {
+        for peer in electorate(cx, id.partition).members().filter(|it| *it != me) {
             cx.send_journal(id, peer, 0, Message::Commit { id: step.id, truncate_to });
         }
         self.finish(cx, machine, id, committed);

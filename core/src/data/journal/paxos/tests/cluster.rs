@@ -180,9 +180,9 @@ impl Cluster {
         }
     }
 
-    pub fn deliver(&mut self, Sent { from, to, packet }: Sent) {
+    pub fn deliver(&mut self, Sent { from, to, mut packet }: Sent) {
         self.act(to, |Node { cx, paxos, log, .. }| {
-            let packet = cx.receive_journal(MemberId(from), JOURNAL.partition, packet).unwrap();
+            assert!(cx.receive_journal(MemberId(from), JOURNAL.partition, &mut packet));
             let from = ReplyTo { id: JOURNAL, member: MemberId(from), op: packet.op };
             paxos.on_message(cx, log, from, packet.since, packet.message);
         });
