@@ -4,6 +4,9 @@
 //! was acknowledged before the read came is at a majority too, so one of these owners has reported its index
 //! or a later one. No leader takes part.
 //!
+//! A poll counts the owners of its beginning, but its hedge asks under the present `since`. If the owners
+//! have changed in between, the read can be stale (`docs/known-issues.md`).
+//!
 //! All reads of a turn share one *round*, which sends one message to each shard that it asks. Each journal of
 //! a round is a *poll*, and goes on as soon as it can.
 
