@@ -14,7 +14,8 @@
 //! Three other files write this state, and none of them lowers `promised`:
 //!
 //! - `follower.rs` removes the step of an index when it applies that index, or installs a snapshot beyond it.
-//!   It also stores a committed step here while a large one before it is applied.
+//!   Both raise `promised` to the name of the applied step, which is how a sole owner's ballot is stored.
+//!   While a large step is applied, it also stores later committed steps here, each under its name.
 //! - `vote_transfer.rs` adds the promise and the steps of other owners, with the same two calls as this file.
 //! - `forks.rs` drops the steps of a branch that is given up.
 

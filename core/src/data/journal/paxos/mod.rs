@@ -24,8 +24,8 @@
 //!
 //! # The rules that make it safe
 //!
-//! 1. **A step is committed once a majority has accepted it under one ballot** (`Term::on_accepted`). Only
-//!    that makes a `Committed`, without which no client is answered (`Paxos::finish`).
+//! 1. **A step is committed once a majority has accepted it under one ballot** (`Term::on_accepted`). That
+//!    makes a `Committed`, without which no client is answered (`Paxos::finish`).
 //! 2. **An acceptor never votes below its promise, and its votes are on disk before they leave**
 //!    (`acceptor.rs`).
 //! 3. **An acceptor accepts across a gap, and keeps its step for an index until it has applied that index**
@@ -33,17 +33,20 @@
 //! 4. **A new leader gets the promises of a majority, applies all that any of them has applied, and proposes
 //!    again what may be committed** (`Term::recover`).
 //! 5. **A step is proposed only on top of a committed one, and one ballot proposes one successor of a step.**
-//!    A leader that gives a proposal up ends its term (`Leader::end_term`).
+//!    The proposal is a part of its `Term`, so a leader cannot give it up and keep the ballot.
 //! 6. **No step has a smaller name than its predecessor**, so the greater of two ids is further along. A
-//!    leader that has applied a step of a greater ballot steps down (`Leader::advance`).
-//!    `Term::check_proposal` asserts this rule and the one before.
-//! 7. **A step is applied only when its id is known to be committed**, and only on top of its predecessor
-//!    (`Follower::apply`). A node knows that from its own count of votes (`Paxos::on_vote`), from the word
-//!    of a peer (`Follower::next_committed`), or because it has fetched the step from an owner that had
-//!    applied it.
-//! 8. **Votes count only among one set of owners** (`owners::check_epoch`). While a partition moves, a step
-//!    needs a majority of the old owners and one of the new. The move ends only when every majority of the
-//!    new owners would find each committed step (`vote_transfer.rs`).
+//!    leader that has applied a step of a greater ballot steps down (`Leader::advance`). A sole owner takes
+//!    its promised ballot instead. `Term::check_proposal` asserts this rule, among several owners, and the
+//!    one before.
+//! 7. **A step is applied only when its id is known to be committed**, and only on top of its predecessor.
+//!    `Follower::apply` asserts the predecessor, and its callers know of the commit: from their own count of
+//!    votes (`Paxos::on_vote`), from a peer (`Follower::next_committed`), or because the source of a fetch
+//!    had applied the step (`Follower::on_fetched_step`).
+//! 8. **Votes count only among one set of owners.** An acceptor refuses a leader that knows other owners
+//!    (`owners::check_epoch`). A leader counts votes by their ballot, and ends its term when the owners
+//!    change (`Paxos::on_view`). While a partition moves, a step needs a majority of the old owners and one
+//!    of the new. The move ends only when every majority of the new owners would find each committed step
+//!    (`vote_transfer.rs`).
 //! 9. **A read waits until its node has applied all that a majority had accepted** (`read_index.rs`).
 //!
 //! A *sole owner* is a majority by itself. It skips both phases, and applies its step at once. The state

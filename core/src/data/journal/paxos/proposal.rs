@@ -24,7 +24,8 @@ pub struct Proposal {
     full: Members,
 }
 
-/// A proposal that a majority has accepted. Nothing else makes one, and clients are answered only with one.
+/// A proposal that a majority has accepted, or that a sole owner has applied. Clients are answered only with
+/// one.
 #[derive(Debug)]
 pub struct Committed(Proposal);
 

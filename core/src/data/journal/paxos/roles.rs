@@ -423,7 +423,8 @@ impl<M: StateMachine> Paxos<M> {
 
     // --- following ---
 
-    /// A peer has applied a step, so that is committed. A merge of a forked journal first picks the branch.
+    /// A peer knows that a step is committed. It has usually applied the step, and can be fetched from. A
+    /// merge of a forked journal first picks the branch.
     fn on_commit(
         &mut self,
         cx: &mut Context,

@@ -40,7 +40,9 @@ pub struct Term {
     phase: Phase,
     phase_began: Micros,
     progress: Progress,
-    /// The highest index that an acceptor held when it promised. Recovery goes on up to there.
+    /// The highest index that an acceptor held when it promised. Recovery ends there, or at the first free
+    /// index. No smaller ballot can commit a later index, because steps are proposed only on top of committed
+    /// ones.
     last_index: u64,
     /// Whether such an acceptor held registers.
     has_registers: bool,
@@ -197,7 +199,8 @@ impl Term {
             false => held.max_by_key(|(ballot, _)| *ballot),
             true => held.min_by_key(|(ballot, _)| *ballot),
         };
-        // Paxos may choose any majority among the promises. If one holds no successor, none is committed.
+        // If a whole majority of those who have promised holds no successor, none is committed under a
+        // smaller ballot. Then a step that a minority holds may be ignored.
         let is_free = self.acceptors.is_decided(|it| votes_of(it).is_some_and(|it| successor(it).is_none()));
         match highest.filter(|_| !is_free) {
             Some((_, step)) => Recovery::Propose(step),

@@ -5,9 +5,11 @@
 //! store. If the set of owners shrinks, all that remain are heirs.
 //!
 //! `repair/transfer.rs` names the *sources*: enough old owners to meet every majority of those. A source
-//! answers only once it has adopted the epoch of the change. So a step that was committed before the change
-//! is at one of them, and then at every heir. A step that is committed later has a majority of the new owners
-//! anyway.
+//! answers only once it has adopted the epoch in which the move or the refill began. So a step that was
+//! committed before that is at one of them, and then at every heir. A majority of the new owners either has
+//! an heir, or consists of old owners only. Then the set has not shrunk, so it is a majority of the old
+//! owners too. Either way it finds the step, and the same holds for promises. A step that is committed later
+//! has a majority of the new owners anyway.
 //!
 //! The topology ends the move or the refill only after each heir has reached [`Inherited::All`], and synced.
 //! Until then a new owner's vote counts only beside a majority of the old owners, and a refilling one's not
