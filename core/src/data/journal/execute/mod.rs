@@ -79,7 +79,7 @@ impl Executor {
         self.loader.load(cx, (&self.quotas, &mut self.misses), id, transactions, user)
     }
 
-    /// Returns who has waited for a record, which is in a cache now.
+    /// Returns the request or the read that was waiting for this record. The record is in a cache now.
     pub fn on_read(&mut self, cx: &mut Context, token: Token) -> Loading {
         self.loader.on_read(cx, token)
     }

@@ -36,7 +36,7 @@ struct CatchUp {
     since: Epoch,
     /// The latest step that is known to be committed, and an owner that has it. `None` once that is applied.
     commit: Option<(StepId, MemberId)>,
-    /// All other owners have applied the steps up to this index, so nobody will fetch those.
+    /// All other owners have applied the steps up to this index, so they can be dropped.
     truncate_to: u64,
     /// The index that each other owner has last reported as applied.
     positions: SmallVec<[(MemberId, u64); 2]>,

@@ -76,7 +76,7 @@
 //! | `since` | the epoch of the topology in which a partition's electorate or settings last changed |
 //! | nudge | asks a leader to commit up to an index although no client waits |
 //! | register | a key of the first release of strong keyspaces. A journal's first steps import those |
-//! | at risk, merging | states of a partition after a loss or a fork, in which nobody leads |
+//! | at risk, merging | states of a partition after a loss or a fork, in which no step is proposed |
 //!
 //! A node sends messages to itself like to any other owner, so its own vote takes the same path. It gets them
 //! in order, and before its leader has another turn.

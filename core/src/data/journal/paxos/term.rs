@@ -105,8 +105,8 @@ impl Term {
         }
     }
 
-    /// Begins the term of a sole owner that holds no accepted step. It has nobody to ask, and nothing to
-    /// recover.
+    /// Begins the term of a sole owner that holds no accepted step. It needs no promises, and has
+    /// nothing to recover.
     pub fn alone(cx: &Context, id: JournalId, ballot: Ballot, awaited: Members) -> Term {
         assert!(is_sole_owner(cx, id.partition), "only a sole owner skips phase 1");
         assert!(cx.store.journal(id).accepted.is_empty(), "an accepted step has to be recovered");
