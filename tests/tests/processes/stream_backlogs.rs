@@ -158,9 +158,11 @@ fn read_in_all_ways(client: &mut Client, count: usize) {
     claim_all(client, "g bob", count);
 }
 
+/// Each read uses its whole `--transaction-time`, which is CPU time. A request waits for six times as long on the
+/// wall clock.
 // Tier: long
 #[test]
-fn a_group_gets_through_a_million_entries() {
+fn a_group_gets_through_a_million_entries_on_a_quiet_machine() {
     let cluster = Cluster::start(3, &["--partitions", "64", "--mode", "redis"]);
     let client = &mut cluster[1].client();
     fill(client, "s", "g", 1_000_000, 20);
