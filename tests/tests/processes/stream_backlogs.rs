@@ -158,8 +158,8 @@ fn read_in_all_ways(client: &mut Client, count: usize) {
     claim_all(client, "g bob", count);
 }
 
-/// Each read uses its whole `--transaction-time`, which is CPU time. A request waits for six times as long on the
-/// wall clock.
+/// It races the 30 s that a request waits at most. On an overloaded machine a read can outlast them, which is a
+/// fault in `docs/known-issues.md`.
 // Tier: long
 #[test]
 fn a_group_gets_through_a_million_entries_on_a_quiet_machine() {
