@@ -179,8 +179,16 @@ fn a_crash_or_a_backup_in_the_middle_of_a_large_step_finds_all_of_it_or_nothing(
     let count =
         "local all, n = redis.call('hvals', KEYS[1]), 0 for _, it in ipairs(all) do n = n + it end return n";
     let data = cluster[0].data.display().to_string();
+    // The node may keep a request for six times `--transaction-time`, so its clients wait as long.
+    let patient_client = |node: &Node| {
+        let mut client = Client::connect(node.listen, Duration::from_secs(6 * 60)).unwrap();
+        until_true(PATIENCE, "it knows the database", || {
+            client.ask(&["SELECT", "1"]).unwrap() == Reply::ok()
+        });
+        client
+    };
     for round in 1..=2 {
-        let mut writer = client(&cluster[0], "1");
+        let mut writer = patient_client(&cluster[0]);
         // The answer comes when the step is decided, and its slices are applied after that.
         assert_eq!(writer.ask(&["EVAL", script, "1", "h", &round.to_string()]).unwrap(), Reply::Null);
         if round == 2 {
@@ -193,7 +201,7 @@ fn a_crash_or_a_backup_in_the_middle_of_a_large_step_finds_all_of_it_or_nothing(
         assert!(checked.status.success(), "{}", complaint(&checked));
         cluster[0].spawn(&[]);
         cluster[0].wait_ready();
-        let sum = client(&cluster[0], "1").ask(&["EVAL", count, "1", "h"]).unwrap();
+        let sum = patient_client(&cluster[0]).ask(&["EVAL", count, "1", "h"]).unwrap();
         assert_eq!(sum, Reply::Integer(200_000 * round));
     }
 }
