@@ -2,8 +2,9 @@
 
 use crate::journals::converse;
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::Node;
+use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::{Client, Reply};
+use kvorum_tests::wait::until_true;
 use rustix::process::Signal;
 use std::time::Duration;
 
@@ -360,12 +361,40 @@ fn a_watch_notices_a_key_that_came_and_went_and_no_other_deletion() {
             converse(&mut other, between);
             converse(&mut one, &commit(answer));
         }
-        // A key that has expired before the watch has not changed.
-        converse(&mut one, "SET {q}due 1 PX 1 => OK");
-        std::thread::sleep(Duration::from_millis(5));
-        converse(&mut one, "WATCH {q}due => OK\nGET {q}due => nil");
-        converse(&mut one, &commit("[OK]"));
     }
+}
+
+/// Watches keys that have expired, and runs each transaction once its key is removed.
+fn check_that_an_expired_key_does_not_abort(node_count: usize) {
+    let cluster = Cluster::start(node_count, &[]);
+    let mut client = client(&cluster[0], "1");
+    let removed_count = || {
+        let count_of = |node: &Node| {
+            let info = node.client().ask(&["INFO", "stats"]).unwrap().text().unwrap();
+            info.lines().find_map(|line| line.strip_prefix("expired_keys:")).unwrap().parse::<u32>().unwrap()
+        };
+        cluster.nodes.iter().map(count_of).max().unwrap()
+    };
+    // In some rounds the sweep may come before the `WATCH`.
+    for round in 1..=10 {
+        converse(&mut client, "SET {q}due 1 PX 1 => OK");
+        std::thread::sleep(Duration::from_millis(5));
+        converse(&mut client, "WATCH {q}due => OK\nGET {q}due => nil");
+        until_true(PATIENCE, "the expired key is removed", || removed_count() >= round);
+        converse(&mut client, "MULTI => OK\nSET {q}done 1 => QUEUED");
+        let answer = client.ask(&["EXEC"]).unwrap();
+        assert_eq!(answer, Reply::Array(vec![Reply::ok()]), "the removal of an expired key has aborted EXEC");
+    }
+}
+
+#[test]
+fn a_key_that_expired_before_its_watch_has_not_changed_on_three_nodes() {
+    check_that_an_expired_key_does_not_abort(3);
+}
+
+#[test]
+fn a_key_that_expired_before_its_watch_has_not_changed_on_one_node() {
+    check_that_an_expired_key_does_not_abort(1);
 }
 
 #[test]

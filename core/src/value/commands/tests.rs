@@ -13,7 +13,7 @@ use super::{Available, Call, Definition, Effect, Response, TABLES};
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Random, Reader, Writer};
 use crate::value::{
     Command, Draft, ELEMENT_PREFIX_BYTES, Entries, Expiry, Flushing, Held, Kind, REMOVED_ONE_BY_ONE, Records,
-    Span, Stop, Time, Totals, Version, WriteSet, element_in, field_end_record, key_in,
+    Span, Stop, Time, Totals, Version, Watch, WriteSet, element_in, field_end_record, key_in,
 };
 use crate::version::ExpireWhen;
 use alloc::string::{String, ToString};
@@ -549,6 +549,28 @@ fn a_deletion_answers_as_if_a_hidden_key_were_absent_and_acts_as_if_it_were_ther
         assert_eq!(hidden.run(line).responses, absent.run(line).responses, "{line}");
         assert!(there.run(line).written_count > 0, "{line}");
         assert_eq!((hidden.records, hidden.totals), (there.records, there.totals), "{line}");
+    }
+}
+
+#[test]
+fn a_watch_of_a_hidden_key_holds_until_the_key_is_written() {
+    let time = Time { agreed_ms: Some(200), ..Time::UNKNOWN };
+    let mut hidden = Partition { agreed_ms: Some(10), ..Partition::default() };
+    hidden.run("set k 1 pxat 100");
+    hidden.agreed_ms = time.agreed_ms;
+    let watch = Watch::of(&mut Draft::new(&mut &hidden.records, hidden.totals, time), b"k").unwrap();
+    assert!(matches!(watch, Watch::Expired(_)), "{watch:?}");
+    for (lines, holds) in [
+        (&["get k", "set other 1"][..], true),
+        (&["set k 2"], false),
+        (&["set k 2", "pexpireat k 150"], false),
+        (&["set k 2", "unlink k"], false),
+    ] {
+        let mut partition = hidden.clone();
+        lines.iter().for_each(|line| drop(partition.run(line)));
+        let mut records = &partition.records;
+        let mut draft = Draft::new(&mut records, partition.totals, time);
+        assert_eq!(watch.holds(&mut draft, b"k"), Ok(holds), "{lines:?}");
     }
 }
 
