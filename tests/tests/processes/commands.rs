@@ -61,7 +61,7 @@ fn line_of(client: &mut Client, command: &[&str], name: &str) -> Option<String> 
     lines.find(|(known, _)| *known == name).map(|(_, value)| value.to_owned())
 }
 
-fn info(client: &mut Client, name: &str) -> String {
+pub fn info(client: &mut Client, name: &str) -> String {
     line_of(client, &["INFO"], name).unwrap_or_else(|| panic!("INFO has no line {name}"))
 }
 

@@ -14,7 +14,11 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 pub fn client(node: &Node, database: &str) -> Client {
-    let mut client = node.client();
+    select(node.client(), database)
+}
+
+/// Selects a database as soon as the client's node knows it.
+pub fn select(mut client: Client, database: &str) -> Client {
     until_true(PATIENCE, "it knows the database", || {
         client.ask(&["SELECT", database]).unwrap() == Reply::ok()
     });

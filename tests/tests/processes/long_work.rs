@@ -1,6 +1,6 @@
 //! Long and large transactions: whom they hold up, what their limits do, and what a crash leaves of one.
 
-use crate::journals::{client, converse};
+use crate::journals::{client, converse, select};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{Node, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
@@ -180,13 +180,8 @@ fn a_crash_or_a_backup_in_the_middle_of_a_large_step_finds_all_of_it_or_nothing(
         "local all, n = redis.call('hvals', KEYS[1]), 0 for _, it in ipairs(all) do n = n + it end return n";
     let data = cluster[0].data.display().to_string();
     // The node may keep a request for six times `--transaction-time`, so its clients wait as long.
-    let patient_client = |node: &Node| {
-        let mut client = Client::connect(node.listen, Duration::from_secs(6 * 60)).unwrap();
-        until_true(PATIENCE, "it knows the database", || {
-            client.ask(&["SELECT", "1"]).unwrap() == Reply::ok()
-        });
-        client
-    };
+    let patient_client =
+        |node: &Node| select(Client::connect(node.listen, Duration::from_secs(6 * 60)).unwrap(), "1");
     for round in 1..=2 {
         let mut writer = patient_client(&cluster[0]);
         // The answer comes when the step is decided, and its slices are applied after that.

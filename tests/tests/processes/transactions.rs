@@ -1,5 +1,6 @@
 //! Transactions, scripts and pipelines: what is one step, what shares syncs, and who waits for whom.
 
+use crate::commands::info;
 use crate::journals::converse;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{Node, PATIENCE};
@@ -368,13 +369,8 @@ fn a_watch_notices_a_key_that_came_and_went_and_no_other_deletion() {
 fn check_that_an_expired_key_does_not_abort(node_count: usize) {
     let cluster = Cluster::start(node_count, &[]);
     let mut client = client(&cluster[0], "1");
-    let removed_count = || {
-        let count_of = |node: &Node| {
-            let info = node.client().ask(&["INFO", "stats"]).unwrap().text().unwrap();
-            info.lines().find_map(|line| line.strip_prefix("expired_keys:")).unwrap().parse::<u32>().unwrap()
-        };
-        cluster.nodes.iter().map(count_of).max().unwrap()
-    };
+    let count_of = |node: &Node| info(&mut node.client(), "expired_keys").parse::<u32>().unwrap();
+    let removed_count = || cluster.nodes.iter().map(count_of).max().unwrap();
     // In some rounds the sweep may come before the `WATCH`.
     for round in 1..=10 {
         converse(&mut client, "SET {q}due 1 PX 1 => OK");
