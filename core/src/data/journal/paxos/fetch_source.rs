@@ -39,6 +39,10 @@ impl FetchSource {
         if has_void_data(cx) {
             return to.refuse(cx, RefusedWhy::Refilling);
         }
+        // A power cut could take back what this node has applied as the sole owner, and so fork the journal.
+        if !cx.store.is_applied_safe(to.id, cx.until(to.id.keyspace)) {
+            return to.refuse(cx, RefusedWhy::Overloaded);
+        }
         if cx.store.journal(to.id).state.summary.totals.bytes > bytes_max {
             return to.refuse(cx, RefusedWhy::DiskFull);
         }

@@ -50,8 +50,7 @@
 //! 9. **A read waits until its node has applied all that a majority had accepted** (`read_index.rs`).
 //!
 //! A *sole owner* is a majority by itself. It skips both phases, and applies its step at once. The state
-//! machine holds the answers back until that write is on disk. Fetches do not wait for that, which can fork a
-//! journal that begins to move at the moment of a power cut (`docs/known-issues.md`).
+//! machine holds the answers back until that write is on disk, and so long no fetch is answered.
 //!
 //! The rules assume that a disk keeps what was synced. A keyspace may choose to vote before the sync, and an
 //! operator may restore an old data folder. Then acknowledged writes can be lost, and two owners can apply

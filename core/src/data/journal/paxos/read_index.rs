@@ -4,9 +4,6 @@
 //! was acknowledged before the read came is at a majority too, so one of these owners has reported its index
 //! or a later one. No leader takes part.
 //!
-//! A poll counts the owners of its beginning, but its hedge asks under the present `since`. If the owners
-//! have changed in between, the read can be stale (`docs/known-issues.md`).
-//!
 //! All reads of a turn share one *round*, which sends one message to each shard that it asks. Each journal of
 //! a round is a *poll*, and goes on as soon as it can.
 
@@ -15,7 +12,7 @@ use super::owners::{check_epoch, check_own_epoch, electorate, nearest};
 use super::reply_to::ReplyTo;
 use super::state_machine::{Reader, StateMachine};
 use crate::base::trace::{Answered, Ended, Verb};
-use crate::base::{Bug, MemberId, Members, Micros, VecMap};
+use crate::base::{Bug, Epoch, MemberId, Members, Micros, VecMap};
 use crate::data::client::Requester;
 use crate::data::context::Context;
 use crate::data::io::Wanted;
@@ -65,7 +62,10 @@ struct Round<R> {
 #[derive(Debug, Clone)]
 struct Poll<R> {
     id: JournalId,
+    /// The owners of its beginning. All its questions name their `since`, so an owner that has gone on to
+    /// other ones refuses. A majority of these may lack what the later owners have committed.
     owners: Electorate,
+    since: Epoch,
     asked: Members,
     /// The last index of each owner that has answered.
     answers: SmallVec<[(MemberId, u64); 2]>,
@@ -315,7 +315,8 @@ impl<R> Default for Waiting<R> {
 impl<R: Reader> Poll<R> {
     fn new(cx: &Context, id: JournalId, readers: Vec<R>) -> Poll<R> {
         let (owners, asked) = (electorate(cx, id.partition), Members::from_slice(&[cx.me()]));
-        Poll { id, owners, asked, answers: SmallVec::new(), has_registers: false, read_index: None, readers }
+        let (since, answers) = (cx.partition(id.partition).since, SmallVec::new());
+        Poll { id, owners, since, asked, answers, has_registers: false, read_index: None, readers }
     }
 
     /// Returns the least index that covers the answers of a majority. Any majority will do, so also one
@@ -344,7 +345,7 @@ impl<R: Reader> Poll<R> {
             if is_all || !self.owners.is_decided(|it| self.asked.contains(&it)) {
                 self.asked.push(owner);
                 cx.trace_asked(op + u64::from(number), owner, is_all, None);
-                let query = HeadQuery { number, partition, keyspace, since: cx.partition(partition).since };
+                let query = HeadQuery { number, partition, keyspace, since: self.since };
                 queries.0.entry(cx.transport.sure_lane(owner, partition)).or_default().push(query);
             }
         }

@@ -132,13 +132,16 @@ impl Cluster {
         let state = &mut topology.partitions[0];
         [state.owners, state.next] = [owners, next].map(|ids| ids.iter().copied().map(MemberId).collect());
         state.since = topology.epoch;
-        for &at in told {
-            let view = self.view_of(at);
-            self.act(at, |Node { cx, paxos, log, .. }| {
-                cx.set_view(view);
-                paxos.on_view(cx, log, JOURNAL);
-            });
-        }
+        told.iter().for_each(|at| self.tell_owners(*at));
+    }
+
+    /// Lets a node learn of the present owners.
+    pub fn tell_owners(&mut self, at: u16) {
+        let view = self.view_of(at);
+        self.act(at, |Node { cx, paxos, log, .. }| {
+            cx.set_view(view);
+            paxos.on_view(cx, log, JOURNAL);
+        });
     }
 
     /// A client asks a node to append a word. Time passes before, so a later ballot is a greater one.

@@ -8,6 +8,7 @@ use crate::data::timing::UNCOMMITTED_MAX;
 use crate::message::{Ballot, Decline, Head, JournalHistory, JournalMessage as Message, JournalPage};
 use crate::message::{RefusedWhy, Step, StepId, Votes};
 use alloc::{boxed::Box, vec, vec::Vec};
+use bytes::Bytes;
 use cluster::{BUG, Cluster, JOURNAL, Node, Sent, step};
 
 const NOTHING: [&str; 0] = [];
@@ -291,6 +292,38 @@ fn a_new_owner_takes_over_a_write_that_its_sources_have_only_accepted() {
     cluster.write(2, "b");
     cluster.connect(&[2, 3]);
     assert_eq!(cluster.log(2).applied, ["a", "b"]);
+}
+
+#[test]
+fn a_read_that_began_among_three_owners_does_not_take_two_of_five_for_a_majority() {
+    let mut cluster = Cluster::new(5, 3);
+    cluster.change_owners(&[0, 1, 2, 3, 4], &[], &[1, 2, 3, 4]);
+    cluster.write(1, "a");
+    cluster.connect(&[1, 3, 4]);
+    assert_eq!(cluster.log(1).acknowledged, ["a"]);
+    cluster.lose_messages();
+
+    cluster.read(0);
+    let round = cluster.in_flight[0].packet.op;
+    cluster.lose_messages();
+    cluster.tell_owners(0);
+    cluster.act(0, |Node { cx, paxos, log, .. }| paxos.on_hedge(cx, log, round));
+    assert!(cluster.in_flight.iter().any(|sent| sent.to == 2), "the hedge asks the third owner");
+    cluster.connect(&[0, 2]);
+    assert_eq!(cluster.log(0).reads.len(), 0);
+}
+
+#[test]
+fn a_new_owner_gets_no_step_that_the_sole_owner_has_not_synced() {
+    let mut cluster = Cluster::new(2, 1);
+    cluster.nodes[0].is_disk_stalled = true;
+    cluster.write(0, "a");
+    cluster.change_owners(&[0], &[0, 1], &[0, 1]);
+    let fetch = Message::Fetch { from: StepId::default(), cursor: Some(Bytes::new()), bytes_max: u64::MAX };
+    assert_eq!(cluster.ask(1, 0, fetch.clone()), [Message::Refused(RefusedWhy::Overloaded)]);
+
+    cluster.act(0, |node| node.is_disk_stalled = false);
+    assert!(matches!(cluster.ask(1, 0, fetch)[..], [Message::Page(..)]));
 }
 
 #[test]
