@@ -14,8 +14,8 @@ const FOLDERS: &[Folder] = &[
     .routers("decision"),
     Folder::new(
         "core/src/data",
-        "client throttle kept io pending timers timing store transport context calls blocked inspect gate \
-         available journal registers scan replica repair gc parts shard",
+        "catch_up client throttle kept io pending timers timing store transport context calls blocked \
+         inspect gate available journal registers scan replica repair gc parts shard",
     ),
     Folder::new("core/src/data/transport", "disk peers health heartbeat chunks"),
     Folder::new(

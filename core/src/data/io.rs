@@ -1,6 +1,7 @@
 //! Inputs and outputs of a shard: what its driver hands in, and what the driver has to perform. Also its configuration
 //! and its counters.
 
+use super::catch_up::CatchUpLimits;
 use super::client::{Op, Reply, Request, RequestId};
 use super::kept::{KeptDone, KeptWrite};
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex, VecMap};
@@ -34,8 +35,10 @@ pub struct Config {
     /// How old something dead is when the members begin to agree that it can go; `None`: never. More than clocks may differ,
     /// or late writes are stamped again.
     pub collect_after: Option<Micros>,
-    /// Most bytes of hints kept for others, and as many of steps.
+    /// Most bytes of hints kept for others.
     pub hint_bytes_max: u64,
+    /// The limits of fetches, of copies, and of the steps that are kept for them.
+    pub catch_up: CatchUpLimits,
     /// The budget of each transaction of this node's clients. See [`super::Shard::set_transaction_time`].
     pub transaction_time: Micros,
     /// Most bytes of the changes of a step that this node makes.

@@ -5,7 +5,7 @@
 //!
 //! [`Shard`] owns the parts and routes to them. Each part has private state, and imports only those above it in this list:
 //!
-//! - `client`, `kept` and `io` are the values that go in and out; `pending` and `timers` hold what parts wait for;
+//! - `catch_up`, `client`, `kept` and `io` are the values that go in and out; `pending` and `timers` hold what parts wait for;
 //! - `timing` has the durations of the journals and their transport;
 //! - `store` has the engine and what is derived from its content;
 //! - `transport` carries the messages of journals, and judges whether peers are silent;
@@ -20,6 +20,7 @@
 //! - `gc` removes tombstones and expired values;
 //! - `parts` says which of them gets which request and message.
 
+mod catch_up;
 mod client;
 mod io;
 mod kept;
@@ -58,6 +59,7 @@ pub use crate::version::ExpireWhen;
 pub use blocked::{Blocked, Ending};
 pub use calls::call_from_script;
 pub(crate) use calls::check_call_sizes;
+pub use catch_up::CatchUpLimits;
 pub use client::{
     KEY_BYTES_MAX, Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId,
     VALUE_BYTES_MAX, Wait, Waiter, WriteReply,

@@ -9,7 +9,7 @@ use crate::disk::Disk;
 use clap::Args;
 use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Control, Founding};
-use kvorum_core::data::{Config, Input, Output, Shard, ToControl};
+use kvorum_core::data::{CatchUpLimits, Config, Input, Output, Shard, ToControl};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
 use kvorum_core::storage::{Shadow, Storage};
 use kvorum_core::version::Hlc;
@@ -182,6 +182,7 @@ fn open_shard<S: Storage>(
         cells_at_open: u32::MAX,
         checkpoint_from_bytes: None,
         hint_bytes_max: 0,
+        catch_up: CatchUpLimits::of_shard(data.shard_count),
         transaction_time: Micros(0),
         step_bytes_max: 0,
         chunk_bytes: u32::MAX,

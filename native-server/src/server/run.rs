@@ -25,8 +25,8 @@ use crate::tuning::Tuning;
 use crate::unusable::Unusable;
 use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Config as ControlConfig, Control, Start};
-use kvorum_core::data::{Config as ShardConfig, Input as ShardInput, Shard, peek_kept};
-pub use kvorum_core::data::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
+use kvorum_core::data::{CatchUpLimits, Config as ShardConfig, Input as ShardInput, Shard, peek_kept};
+pub use kvorum_core::data::{CatchUpLimits, KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
 use kvorum_core::message::Protocols;
 use kvorum_core::storage::Storage;
@@ -391,6 +391,7 @@ fn open_shards(
             cells_at_open: CELLS_AT_OPEN / u32::from(data.shard_count),
             checkpoint_from_bytes: Some(CHECKPOINT_FROM_BYTES),
             hint_bytes_max: HINT_BYTES_MAX / shard_count,
+            catch_up: CatchUpLimits::of_shard(data.shard_count),
             transaction_time: shared.settings.tuning.transaction_time(),
             step_bytes_max: shared.settings.step_bytes_max,
             chunk_bytes: 64 << 10,

@@ -106,7 +106,7 @@ impl Context {
     }
     pub fn tick_store(&mut self) {
         self.store.tick(&mut self.out, self.now.mono);
-        self.store.tend_steps(self.now.mono, self.config.hint_bytes_max);
+        self.store.tend_steps(self.now.mono, self.config.catch_up.kept_bytes_min);
         self.tick_pressures();
         // A folder that may be an old copy is left as it is.
         if self.view.as_ref().is_some_and(|view| view.folder == Folder::Current) {

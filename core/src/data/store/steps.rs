@@ -6,6 +6,7 @@ use super::journal::{ByJournal, Journal, State};
 use super::key::{JournalId, history_key, marker_key, push_record_key, records_range, state_key, step_key};
 use super::{Store, Until};
 use crate::base::{Bug, Micros, Order, PartitionId, Writer};
+use crate::data::io::DiskReport;
 use crate::lsm::{self, Purpose};
 use crate::message::{Ballot, Head, JournalHistory as History, Step, StepId};
 use crate::value::{Gaps, Span, WriteSet, is_flush, key_in};
@@ -15,8 +16,6 @@ use alloc::vec::Vec;
 const DELETED_ONE_BY_ONE: u64 = 256;
 /// Steps of a smaller size are mostly deleted before they reach a table.
 const FLUSHED_BYTES_MIN: u64 = 64 << 10;
-/// Most bytes of steps that a shard has accepted and not applied. They are held in memory.
-const ACCEPTED_BYTES_MAX: u64 = 64 << 20;
 
 /// A low disk has this part of its reserve for accepted steps that it cannot apply yet.
 const BACKLOG_PART: u64 = 32;
@@ -115,11 +114,8 @@ impl Store {
         if journal.accepted.get(&index).is_some_and(|(held, _)| *held >= ballot) {
             return Ok(());
         }
-        // The next step is always taken, for no gap keeps it from being applied.
-        let is_over =
-            self.journals.accepted_bytes > ACCEPTED_BYTES_MAX && index > journal.applied().index + 2;
         // A start needs the step that is applied in part.
-        if is_over || (index == journal.newest().index && step.id != journal.newest()) {
+        if index == journal.newest().index && step.id != journal.newest() {
             return Err(lsm::Error::Overloaded);
         }
         self.hold(id, ballot, step, purpose)
@@ -160,6 +156,12 @@ impl Store {
         }
         Ok(())
     }
+
+    /// Returns the size of the steps that all journals have accepted and not applied.
+    pub fn accepted_bytes(&self) -> u64 {
+        self.journals.accepted_bytes
+    }
+
     /// Whether the disk is low, and steps that wait to be applied would take more than their part of it with this one.
     pub fn is_backlog_full(&self, step: &Step) -> bool {
         let (disk, bytes) = (self.disk(), self.journals.accepted_bytes + step.bytes().len() as u64);
@@ -270,21 +272,18 @@ impl Store {
             *pinned = Some((pinned.map_or(index, |(known, _)| known.min(index)), until));
         }
     }
-    /// Regular work: kept steps may take `bytes_max`, and little of a low disk. Beyond that the journals that keep most lose their older
-    /// half, so a busy one does not cost an idle one its steps.
-    pub fn tend_steps(&mut self, now: Micros, bytes_max: u64) {
-        let all = &self.journals.all;
-        let bytes_max = match self.disk() {
-            disk if disk.state == lsm::DiskState::Full => 0,
-            disk if disk.state == lsm::DiskState::Low => bytes_max.min(disk.reserve_bytes / KEPT_PART),
-            disk => disk.space.map_or(bytes_max, |_| bytes_max.min(disk.reserve_bytes / 2)),
-        };
+
+    /// Regular work: it ends pins, and holds the kept steps to their limit. Beyond that the journals that keep
+    /// most lose their older half, so a busy one does not cost an idle one its steps.
+    pub fn tend_steps(&mut self, now: Micros, kept_bytes_min: u64) {
+        let (all, (bytes_max, is_for_space)) = (&self.journals.all, self.kept_bytes_max(kept_bytes_min));
         let mut kept: Vec<(u64, JournalId)> = all.iter().map(|(id, it)| (it.state.kept_bytes, id)).collect();
         let mut excess = kept.iter().map(|(bytes, _)| bytes).sum::<u64>().saturating_sub(bytes_max);
         for id in all.ids(&|_, journal| journal.pinned.is_some_and(|(_, until)| until <= now)) {
             self.journals.all.get_mut(id).pinned = None;
         }
         kept.retain(|(bytes, _)| excess > 0 && *bytes > 0);
+        let wants_compaction = excess > 0 && is_for_space;
         kept.order();
         let most = kept.last().map_or(0, |(bytes, _)| *bytes);
         // Those that keep far less have their turn once the others have shrunk.
@@ -297,10 +296,30 @@ impl Store {
             self.drop_steps(id, truncate_to);
             excess = excess.saturating_sub(bytes / 2);
             if excess == 0 {
-                return;
+                break;
             }
         }
+        if wants_compaction && !self.is_compacting() {
+            self.compact();
+        }
     }
+
+    /// Returns how many bytes of steps may be kept, and whether the free space sets that limit. Steps are kept
+    /// while they are cheaper than a copy of the journals, and take less than is still free above the reserve.
+    fn kept_bytes_max(&self, least: u64) -> (u64, bool) {
+        let DiskReport { state, space, reserve_bytes } = self.disk();
+        let (least, free_bytes) = match (state, space) {
+            (lsm::DiskState::Full, _) => return (0, false),
+            (lsm::DiskState::Low, _) => return (least.min(reserve_bytes / KEPT_PART), false),
+            (_, Some(space)) => {
+                (least.min(reserve_bytes / 2), space.free_bytes.saturating_sub(reserve_bytes))
+            }
+            (_, None) => (least, u64::MAX),
+        };
+        let copy_bytes: u64 = self.journals.all.iter().map(|(_, it)| it.state.summary.totals.bytes).sum();
+        (least.max(copy_bytes.min(free_bytes)), least < free_bytes && free_bytes < copy_bytes)
+    }
+
     /// Adds the deletion of all journals of a partition to the batch. [`Store::forget_journals`] follows its write.
     pub(super) fn push_journals_dropped(&mut self, partition: PartitionId) {
         for (id, _) in self.journals.all.of(partition) {

@@ -53,6 +53,7 @@ pub fn config() -> Config {
         checkpoint_from_bytes: None,
         collect_after: None,
         hint_bytes_max: 2 << 20,
+        catch_up: crate::data::CatchUpLimits::of_shard(1),
         transaction_time: Micros::from_secs(5),
         step_bytes_max: crate::value::STEP_BYTES_MIN,
         chunk_bytes: 64 << 10,

@@ -7,7 +7,7 @@ use super::release::Release;
 use super::strains::Strains;
 use crate::base::{BTreeMap, Micros, Now, Order, Random, ShardIndex, VecMap};
 use crate::control::{self, Control, Greeted, Leave};
-use crate::data::{self, Shard, Work, WorkDone};
+use crate::data::{self, CatchUpLimits, Shard, Work, WorkDone};
 use crate::lsm::{self, BlockCache};
 use crate::message::Protocols;
 use crate::node::{Input, Node};
@@ -206,11 +206,8 @@ impl Host {
                 // An interactive simulation has no checkpoints, so that its tables show only keys.
                 checkpoint_from_bytes: options.events_max.filter(|_| options.seed % 4 == 1).map(|_| 0),
                 collect_after: options.collect_after,
-                // Where few steps are kept, an owner that lags has to copy its journals.
-                hint_bytes_max: match options.mode {
-                    crate::ring::Mode::Strong => [0, 8 << 10, 64 << 20][(options.seed / 2 % 3) as usize],
-                    _ => 64 << 20,
-                },
+                hint_bytes_max: 64 << 20,
+                catch_up: catch_up_limits(options),
                 transaction_time: Micros::from_secs(5),
                 step_bytes_max: crate::value::STEP_BYTES_MIN,
                 // Small ones, so that ordinary steps go in pieces and slices. Not in an interactive simulation.
@@ -418,6 +415,24 @@ impl Host {
     pub fn set_mood(&mut self, mood: DiskMood) {
         self.mood = mood;
         self.filling.set_full(&mut self.disks, mood == DiskMood::Full);
+    }
+}
+
+/// Draws the limits of a seed. Where they are small, an owner that lags soon has to copy its journals, and
+/// stops voting meanwhile. An interactive simulation has those of a server.
+fn catch_up_limits(options: &Options) -> CatchUpLimits {
+    let (server, mut random) = (CatchUpLimits::of_shard(1), Random::named(options.seed, "catch-up"));
+    if options.events_max.is_none() {
+        return server;
+    }
+    let mut pick = |sizes: [u64; 3]| sizes[random.below(3) as usize];
+    let page_bytes_min = pick([256, 2 << 10, server.page_bytes_min.into()]) as u32;
+    CatchUpLimits {
+        accepted_bytes_max: pick([600, 16 << 10, server.accepted_bytes_max]),
+        kept_bytes_min: pick([0, 8 << 10, 64 << 20]),
+        trailing_bytes: pick([64, 1 << 10, server.trailing_bytes]),
+        page_bytes_min,
+        page_bytes_max: 8 * page_bytes_min,
     }
 }
 

@@ -47,6 +47,15 @@ pub fn admits(cx: &Context, id: JournalId, ballot: Ballot) -> bool {
     ballot >= promised(cx, id)
 }
 
+/// Whether it holds so many steps which it cannot apply that it has no room for this one. The next two steps
+/// are always taken, for no gap keeps them from being applied.
+pub fn is_full(cx: &Context, id: JournalId, step: &Step) -> bool {
+    cx.store.accepted_bytes() > cx.config().catch_up.accepted_bytes_max && {
+        let (journal, index) = (cx.store.journal(id), step.id.index);
+        index > journal.applied().index + 2 && !journal.accepted.contains_key(&index)
+    }
+}
+
 fn promised(cx: &Context, id: JournalId) -> Ballot {
     cx.store.journal(id).state.promised
 }
@@ -98,6 +107,11 @@ impl Acceptor {
             // This is no vote. It tells the leader that the index is committed already, maybe with another
             // step.
             leader.send(cx, Message::Accepted { ballot, index, is_stored: false, applied });
+            return false;
+        }
+        if is_full(cx, id, step) {
+            // Catching up may take long. With `Overloaded` the leader would keep its clients waiting for it.
+            leader.refuse(cx, RefusedWhy::Refilling);
             return false;
         }
         let Some(purpose) = self.find_space(cx, leader, step, is_recovered) else { return false };

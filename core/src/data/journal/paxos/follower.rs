@@ -7,6 +7,7 @@
 //! the accepted steps may be the only other copy of a committed step. Moves and refills go the same way.
 
 use super::owners::is_sole_owner;
+use super::reply_to::ReplyTo;
 use crate::base::{Bug, Epoch, MemberId, Micros};
 use crate::data::context::Context;
 use crate::data::pending::{Ops, PartId};
@@ -22,6 +23,8 @@ use smallvec::SmallVec;
 
 /// Most journals that are fetched at once, beside those for which a request waits.
 const FETCH_COUNT_MAX: usize = 16;
+/// A journal keeps trailing steps if its records have so many times their size.
+const LARGE_FACTOR: u64 = 16;
 
 #[derive(Debug, Clone, Default)]
 pub struct Follower {
@@ -38,8 +41,7 @@ struct CatchUp {
     commit: Option<(StepId, MemberId)>,
     /// All other owners have applied the steps up to this index, so they can be dropped.
     truncate_to: u64,
-    /// The index that each other owner has last reported as applied.
-    positions: SmallVec<[(MemberId, u64); 2]>,
+    positions: SmallVec<[Position; 2]>,
     fetch: Option<OpId>,
     /// The record key from which that fetch asks for a page of a snapshot, if it does.
     cursor: Option<Bytes>,
@@ -51,6 +53,16 @@ struct CatchUp {
     disk_refusal: Option<lsm::Error>,
     /// When a step was last accepted, or a leader was nudged.
     active_at: Micros,
+}
+
+/// How far another owner has come.
+#[derive(Debug, Clone, Copy)]
+struct Position {
+    member: MemberId,
+    /// The index that it has last reported as applied.
+    applied: u64,
+    /// It needs no step up to this index, even after a crash.
+    safe: u64,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -77,6 +89,16 @@ fn purpose_of_fetched(adds: bool, is_disk_low: bool) -> Purpose {
         (true, true) => Purpose::Repair,
         (true, false) => Purpose::Adding,
     }
+}
+
+/// Returns how many steps are kept before a position that a crash can take back. Without them an owner that
+/// returns a few steps behind would have to copy the journal. For a small journal that costs little.
+fn trailing_count(cx: &Context, id: JournalId) -> u64 {
+    let (state, bytes) = (&cx.store.journal(id).state, cx.config().catch_up.trailing_bytes);
+    if state.summary.totals.bytes <= LARGE_FACTOR * bytes {
+        return 0;
+    }
+    bytes.saturating_mul(state.kept_count).checked_div(state.kept_bytes).unwrap_or(u64::MAX)
 }
 
 impl Follower {
@@ -318,21 +340,28 @@ impl Follower {
 
     // --- the other owners ---
 
-    /// Notes how far another owner has applied. The slowest one bounds `truncate_to`.
-    pub fn note_position(&mut self, cx: &Context, id: JournalId, member: MemberId, applied: StepId) {
+    /// Notes how far another owner has applied, and whether that `is_synced` there. The slowest one bounds
+    /// `truncate_to`.
+    pub fn note_position(&mut self, cx: &Context, from: ReplyTo, applied: StepId, is_synced: bool) {
+        let ReplyTo { id, member, .. } = from;
         if member == cx.me() {
             return;
         }
         let (journal, state) = (self.journals.get_mut(id), cx.partition(id.partition));
-        journal.positions.retain(|(known, _)| *known != member);
-        journal.positions.push((member, applied.index));
+        let safe = applied.index.saturating_sub(if is_synced { 0 } else { trailing_count(cx, id) });
+        match journal.positions.iter_mut().find(|known| known.member == member) {
+            Some(known) => {
+                (known.applied, known.safe) = (applied.index, known.safe.max(safe).min(applied.index))
+            }
+            None => journal.positions.push(Position { member, applied: applied.index, safe }),
+        }
         let others = state.owners.iter().chain(&state.next).filter(|owner| **owner != cx.me());
-        let slowest = others.map(|owner| journal.position_of(*owner)).min().unwrap_or(0);
-        journal.truncate_to = journal.truncate_to.max(slowest);
+        let slowest = others.map(|owner| journal.position_of(*owner).map_or(0, |it| it.safe)).min();
+        journal.truncate_to = journal.truncate_to.max(slowest.unwrap_or(0));
     }
 
     pub fn position_of(&self, id: JournalId, member: MemberId) -> u64 {
-        self.journals.get(id).map_or(0, |journal| journal.position_of(member))
+        self.journals.get(id).and_then(|journal| journal.position_of(member)).map_or(0, |it| it.applied)
     }
 
     pub fn forget_positions(&mut self, id: JournalId) {
@@ -402,7 +431,7 @@ impl CatchUp {
         self.fetch.is_none() && self.paused_until <= now
     }
 
-    fn position_of(&self, member: MemberId) -> u64 {
-        self.positions.iter().find(|(known, _)| *known == member).map_or(0, |(_, index)| *index)
+    fn position_of(&self, member: MemberId) -> Option<&Position> {
+        self.positions.iter().find(|known| known.member == member)
     }
 }

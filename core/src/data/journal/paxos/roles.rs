@@ -20,7 +20,7 @@ use crate::base::trace::Answered;
 use crate::base::{Bug, Epoch, MemberId, Members, Micros, PartitionId};
 use crate::data::context::{Context, Envelope, refusal_of};
 use crate::data::pending::{PartId, Token};
-use crate::data::store::{JournalId, PageResult, group_of, is_sliced};
+use crate::data::store::{JournalId, PageResult, Until, group_of, is_sliced};
 use crate::data::timing::FETCH_TIMEOUT;
 use crate::data::transport::Outstanding;
 use crate::lsm::{self, Purpose};
@@ -106,7 +106,9 @@ impl<M: StateMachine> Paxos<M> {
                 }
             }
             Message::Accepted { ballot, index, is_stored, applied } => {
-                self.follower.note_position(cx, id, from.member, applied);
+                // A vote that has waited for a sync shows that all earlier writes are durable too.
+                let is_synced = is_stored && cx.until(id.keyspace) == Until::Synced;
+                self.follower.note_position(cx, from, applied, is_synced);
                 match is_stored {
                     true => self.on_vote(cx, machine, from, (ballot, index)),
                     false => self.on_commit(cx, machine, from, applied, 0),
@@ -575,7 +577,7 @@ impl<M: StateMachine> Paxos<M> {
         for (partition, keyspace, step) in steps {
             let id = JournalId { partition, keyspace };
             if group_of(partition) == group && cx.owns(partition) && cx.has_journals(keyspace) {
-                self.follower.note_position(cx, id, from.member, step);
+                self.follower.note_position(cx, ReplyTo { id, ..from }, step, false);
                 self.on_commit(cx, machine, ReplyTo { id, ..from }, step, 0);
                 if cx.store.journal(id).state.kept_count > 0 {
                     cx.store.drop_steps(id, self.follower.truncate_to(id));

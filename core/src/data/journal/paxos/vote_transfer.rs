@@ -15,6 +15,7 @@
 //! Until then a new owner's vote counts only beside a majority of the old owners, and a refilling one's not
 //! at all. The transfer needs no ballot, so it works also where too few owners are left for one.
 
+use super::acceptor;
 use super::forks::{Choice, choose};
 use super::owners::{has_void_data, is_unused};
 use super::reply_to::ReplyTo;
@@ -170,6 +171,9 @@ impl VoteTransfer {
             let next = next.filter(|(_, step)| step.id.index <= last_index);
             let applied = cx.store.journal(id).applied();
             if let Some((ballot, step)) = next.as_ref().filter(|(_, step)| step.id.index > applied.index) {
+                if acceptor::is_full(cx, id, step) {
+                    return Some(head.applied); // The source is asked again, and may have applied it by then.
+                }
                 // It stores the step under the source's ballot and sends no vote, so it breaks no promise.
                 cx.store.accept(id, *ballot, step, Purpose::Repair).ok()?;
             }
