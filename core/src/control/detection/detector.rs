@@ -71,8 +71,9 @@ impl Detector {
     /// Watches the members of a topology that has come into force, and forgets all others.
     pub fn follow(&mut self, topology: &Topology, me: MemberId) {
         (self.me, self.member_count) = (me, topology.members.len());
+        let before: Vec<MemberId> = self.members().collect();
         self.suspicions.follow(topology, me);
-        self.prober.follow(&self.suspicions);
+        self.prober.follow(&self.suspicions, &before);
         let suspicions = &self.suspicions;
         self.clocks.follow(|id| suspicions.members().any(|member| member == id));
         self.round_trips.follow(|id| suspicions.members().any(|member| member == id));

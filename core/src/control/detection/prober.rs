@@ -177,13 +177,21 @@ impl Prober {
     pub fn forget(&mut self, target: MemberId) {
         self.probes.remove(&target);
     }
-    /// Follows the members.
-    pub fn follow(&mut self, suspicions: &Suspicions) {
+
+    /// Follows the members. In a large cluster a cycle takes most of a minute, so one that was not there
+    /// `before` gets a random place in the present cycle.
+    pub fn follow(&mut self, suspicions: &Suspicions, before: &[MemberId]) {
         let is_member = |id: &MemberId| suspicions.members().any(|member| member == *id);
         self.probes.retain(|id, _| is_member(id));
         self.order.retain(is_member);
         self.errands.retain(|errand| is_member(&errand.target) && is_member(&errand.asker));
+        if !self.order.is_empty() && suspicions.members().count() > UNREVIEWED_COUNT_MAX {
+            for member in suspicions.members().filter(|id| !before.contains(id)) {
+                self.order.insert(self.random.below(self.order.len() as u64 + 1) as usize, member);
+            }
+        }
     }
+
     /// What is due; returns members whose direct and indirect probes failed, with the incarnation that was probed.
     pub fn tick(&mut self, now: Micros, suspicions: &Suspicions, out: &mut Outbox) -> Vec<(MemberId, u64)> {
         self.run_errands(now, suspicions, out);
