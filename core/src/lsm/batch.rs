@@ -30,6 +30,10 @@ const OP_ANNOTATE: u8 = 9;
 const OP_REFERENCE: u8 = 10;
 /// A shorter value is not worth a reference.
 const REFERENCE_BYTES_MIN: usize = if cfg!(test) { 64 } else { 2 << 10 };
+/// The kind and the two lengths of a change.
+const OP_HEAD_BYTES_MAX: usize = 9;
+/// Room for what the writer of a bulk load notes about its progress.
+const BULK_TAIL_BYTES: usize = 1 << 10;
 
 /// Changes that happen together or not at all.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -42,6 +46,8 @@ pub struct Batch {
     taken: Vec<(usize, usize)>,
     /// Its only change is the put of a key that has no value yet.
     pub(super) creates_key: bool,
+    /// See [`Batch::begin_bulk`].
+    pub(super) is_bulk: bool,
 }
 
 impl Batch {
@@ -70,6 +76,14 @@ impl Batch {
         self.put(key, value, false);
         self.creates_key = is_first;
     }
+
+    /// Makes it a part of a bulk load: many keys in ascending order that nobody reads soon. If it is large, its
+    /// records push no rows out. `bytes` is the size of its `count` keys and values.
+    pub(crate) fn begin_bulk(&mut self, count: usize, bytes: usize) {
+        self.is_bulk = true;
+        self.bytes.reserve(bytes + count * OP_HEAD_BYTES_MAX + BULK_TAIL_BYTES);
+    }
+
     /// Removes `key`.
     pub fn delete(&mut self, key: &[u8]) {
         self.push(Kind::Deleted as u8, key, &[]);
@@ -102,7 +116,7 @@ impl Batch {
         self.bytes.shrink_to(LARGE_BYTES);
         self.key_bytes_max = 0;
         self.taken.clear();
-        self.creates_key = false;
+        (self.creates_key, self.is_bulk) = (false, false);
     }
 
     fn push(&mut self, kind: u8, key: &[u8], value: &[u8]) {

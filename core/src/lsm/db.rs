@@ -23,7 +23,7 @@ use super::{
     entry::{Kind, LARGE_BYTES},
     event::Events,
     log::{self, Log},
-    memtable::{Frozen, Memtable},
+    memtable::{Frozen, Memtable, Shared},
     pressure::Pressure,
     read::FirstRun,
     recover::{self, Recovered},
@@ -199,7 +199,7 @@ impl Db {
             (self.log.append(logged, new_number), self.active.apply_logged(bytes, logged.len()))
         } else {
             let (ticket, shared) = self.log.append_large(bytes, new_number);
-            (ticket, self.active.apply_shared(&shared))
+            (ticket, self.active.apply_shared(Shared { batch: &shared, is_bulk: batch.is_bulk }))
         };
         self.removals += applied.expect("a batch reads back what its own methods wrote");
         if batch.creates_key && self.active.count() > count {

@@ -156,8 +156,8 @@ impl Job {
         is_packed: bool,
         options: Arc<Options>,
     ) -> Job {
-        let writer =
-            RunWriter { is_packed, ..RunWriter::new(numbers, options.clone(), 0, memtable.ranges.clone()) };
+        let writer = RunWriter::new(numbers, options.clone(), 0, memtable.ranges.clone());
+        let writer = RunWriter { is_packed, is_bulk: memtable.is_bulk(), ..writer };
         Job { task: Task::Flush(Box::new(Flush { memtable, position: None, writer })), options }
     }
     pub(super) fn compact(plan: Arc<MergePlan>, numbers: Range<u64>, options: Arc<Options>) -> Job {
@@ -415,6 +415,9 @@ struct RunWriter {
     level: u8,
     /// Whether blocks are compressed.
     is_packed: bool,
+    /// A table ends where the first byte of the keys changes. The sorted records of a bulk load then share no
+    /// table with the note of its progress, so their tables overlap nothing, and move down without a merge.
+    is_bulk: bool,
     table: Option<TableWriter>,
     done: Vec<Table>,
     done_bytes: u64,
@@ -432,6 +435,7 @@ impl RunWriter {
             options,
             level,
             is_packed: true,
+            is_bulk: false,
             table: None,
             done: Vec::new(),
             done_bytes: 0,
@@ -463,7 +467,10 @@ impl RunWriter {
         kind: Kind,
         value: &[u8],
     ) -> Result<(), StorageError> {
-        let is_full = self.table.as_ref().is_some_and(|t| t.bytes() >= u64::from(self.options.table_bytes));
+        let is_full = self.table.as_ref().is_some_and(|table| {
+            table.bytes() >= u64::from(self.options.table_bytes)
+                || (self.is_bulk && table.first_key().first() != key.first())
+        });
         // With no number left the last table takes the rest.
         if is_full && !self.numbers.is_empty() {
             let table = self.table(storage)?;

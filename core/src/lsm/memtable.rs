@@ -23,8 +23,8 @@ use crate::base::DecodeError;
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use once_cell::race::OnceBox;
-pub(super) use slots::Slot;
 use slots::Slots;
+pub(super) use slots::{Shared, Slot};
 use tree::Tree;
 
 /// While this last part of a memtable fills, its records are copied out of their rows. All at once would hold everybody up.
@@ -58,6 +58,8 @@ pub(super) struct Memtable {
     batch_bytes: u64,
     /// Of those, what the log has as references.
     referenced_bytes: u64,
+    /// Of those, what came by bulk loads.
+    bulk_bytes: u64,
     /// Bytes of the largest batch that it shares with the log.
     largest: u64,
     /// Removals of keys and ranges.
@@ -130,6 +132,12 @@ impl Memtable {
     pub(super) fn largest(&self) -> u64 {
         self.largest
     }
+
+    /// Whether most of it came by bulk loads.
+    pub(super) fn is_bulk(&self) -> bool {
+        self.bulk_bytes > self.batch_bytes / 2
+    }
+
     /// How often something was removed in it.
     pub(super) fn removals(&self) -> u64 {
         self.removals
@@ -146,11 +154,13 @@ impl Memtable {
         self.apply(batch)
     }
     /// The same for a large batch, whose bytes it shares with the log.
-    pub(super) fn apply_shared(&mut self, batch: &Bytes) -> Result<u64, DecodeError> {
-        self.largest = self.largest.max(batch.len() as u64);
-        self.apply_from(batch, Some(batch))
+    pub(super) fn apply_shared(&mut self, shared: Shared<'_>) -> Result<u64, DecodeError> {
+        let bytes = shared.batch.len() as u64;
+        self.largest = self.largest.max(bytes);
+        self.bulk_bytes += if shared.is_bulk { bytes } else { 0 };
+        self.apply_from(shared.batch, Some(shared))
     }
-    fn apply_from(&mut self, batch: &[u8], shared: Option<&Bytes>) -> Result<u64, DecodeError> {
+    fn apply_from(&mut self, batch: &[u8], shared: Option<Shared<'_>>) -> Result<u64, DecodeError> {
         if self.sorted.get().is_some() {
             self.sorted = OnceBox::new();
         }

@@ -1,5 +1,6 @@
 //! Tests of whole engines on memory disks. `Rig` is their driver.
 
+mod bulk;
 mod close;
 mod crash;
 mod decode;

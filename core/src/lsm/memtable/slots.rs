@@ -47,6 +47,14 @@ impl Slot {
     }
 }
 
+/// A large batch, whose bytes a memtable shares with the log.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::lsm) struct Shared<'a> {
+    pub(in crate::lsm) batch: &'a Bytes,
+    /// Its records get no rows.
+    pub(in crate::lsm) is_bulk: bool,
+}
+
 /// Where a record is.
 #[derive(Debug, Clone)]
 enum Home {
@@ -195,12 +203,20 @@ impl Slots {
     }
     /// Keeps the record whose key and value are `bytes`; true if the key is new here. `bytes` are not copied to the arena if they are a
     /// part of `shared`.
-    pub(super) fn write(&mut self, kind: Kind, bytes: &[u8], key_len: usize, shared: Option<&Bytes>) -> bool {
+    pub(super) fn write(
+        &mut self,
+        kind: Kind,
+        bytes: &[u8],
+        key_len: usize,
+        shared: Option<Shared<'_>>,
+    ) -> bool {
         let (key, value) = bytes.split_at(key_len);
         let hash = self.hash(key);
         let (linked, place) = match kind {
-            Kind::Live | Kind::Dead => self.rows.put(key, hash, value),
-            Kind::Deleted => (self.rows.remove(key, hash), None),
+            Kind::Live | Kind::Dead if !shared.is_some_and(|it| it.is_bulk) => {
+                self.rows.put(key, hash, value)
+            }
+            _ => (self.rows.remove(key, hash), None),
         };
         self.take_evicted();
         let indexed = if linked.is_none() { self.find_shared(key, hash) } else { None };
@@ -220,7 +236,7 @@ impl Slots {
                     Some(_) => {}
                 }
                 let bytes =
-                    shared.map_or_else(|| self.homes.arena.copy(bytes), |shared| shared.slice_ref(bytes));
+                    shared.map_or_else(|| self.homes.arena.copy(bytes), |it| it.batch.slice_ref(bytes));
                 Home::Arena(Slot { bytes, key_len: key_len as u32, kind })
             }
         };

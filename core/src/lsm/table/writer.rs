@@ -20,6 +20,8 @@ const WRITE_BYTES: usize = 256 << 10;
 const KEPT_BYTES: usize = 2 * WRITE_BYTES;
 /// Wanted size of an index block, in bytes of a data block.
 const INDEX_BYTES: usize = 4096;
+/// After so many blocks in a row that did not compress, only one in so many is tried.
+const TRIED_COUNT: u32 = 16;
 
 /// Writes one table. Records come in order of key.
 #[derive(Debug, Clone)]
@@ -29,6 +31,8 @@ pub(in crate::lsm) struct TableWriter {
     filter_bits: u32,
     /// Whether blocks are compressed where that is worth it.
     is_packed: bool,
+    /// The blocks since the last one that was compressed.
+    raw_count: u32,
     out: Vec<u8>,
     /// Where `out` goes in the file.
     out_offset: u64,
@@ -58,6 +62,7 @@ impl TableWriter {
             block_bytes: options.block_bytes as usize,
             filter_bits,
             is_packed,
+            raw_count: 0,
             out: Vec::new(),
             out_offset: 0,
             data: BlockBuilder::default(),
@@ -76,6 +81,11 @@ impl TableWriter {
     pub(in crate::lsm) fn bytes(&self) -> u64 {
         self.offset() + (self.data.bytes() + self.index.bytes() + self.top.bytes()) as u64
     }
+
+    pub(in crate::lsm) fn first_key(&self) -> &[u8] {
+        &self.first
+    }
+
     fn offset(&self) -> u64 {
         self.out_offset + self.out.len() as u64
     }
@@ -143,7 +153,10 @@ impl TableWriter {
     fn put_block(&mut self) -> Handle {
         let offset = self.offset();
         let start = self.out.len();
-        if !self.try_compressed() {
+        if self.try_compressed() {
+            self.raw_count = 0;
+        } else {
+            self.raw_count += 1;
             if self.out.is_empty() {
                 core::mem::swap(&mut self.out, &mut self.scratch);
             } else {
@@ -156,7 +169,8 @@ impl TableWriter {
         Handle { offset, len: (self.out.len() - start) as u32 }
     }
     fn try_compressed(&mut self) -> bool {
-        if !self.is_packed || self.scratch.len() > COMPRESS_BYTES_MAX {
+        let is_promising = self.raw_count < TRIED_COUNT || self.raw_count.is_multiple_of(TRIED_COUNT);
+        if !self.is_packed || !is_promising || self.scratch.len() > COMPRESS_BYTES_MAX {
             return false;
         }
         self.packed.resize(lz4_flex::block::get_maximum_output_size(self.scratch.len()), 0);

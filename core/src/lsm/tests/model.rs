@@ -26,6 +26,9 @@ fn key(random: &mut Random, style: u64, count: u64) -> Vec<u8> {
 
 fn change(random: &mut Random, style: u64, count: u64, model: &mut Model) -> Batch {
     let mut batch = Batch::new();
+    if random.chance(1, 2) {
+        batch.begin_bulk(0, 0);
+    }
     for _ in 0..random.between(1, 4) {
         let key = key(random, style, count);
         match random.below(60) {
