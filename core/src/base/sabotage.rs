@@ -220,6 +220,10 @@ bugs! {
     StepUnderOlderBallot = "step-under-older-ballot",
     /// The change feed goes on behind a step that it has missed.
     FeedSkipsGap = "feed-skips-gap",
+    /// A node is ready while it still fetches what it has missed of a journal.
+    ReadyWhileBehind = "ready-while-behind",
+    /// The quorums of a journal count on a new owner before it has copied the journal.
+    JoinerVotesAtOnce = "joiner-votes-at-once",
     ;
     RegistersNotTransferred = "registers-not-transferred",
     RemovedKeyTakesAnything = "removed-key-takes-anything",

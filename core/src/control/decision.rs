@@ -14,6 +14,7 @@ use super::planning::admission;
 use super::planning::away::Candidate;
 use super::planning::evolution::{self, Requests};
 use super::planning::inheritance::Inheritance;
+use super::planning::learners::Learners;
 use super::planning::newcomers::explain_call_off;
 use super::planning::reports::{Reports, Subject, holds};
 use super::planning::schedule::Schedule;
@@ -281,21 +282,27 @@ impl Control {
         }
     }
 
-    /// Has the shards compare their data if a member could be marked away but for that.
-    fn check_away(&mut self, departures: &[Departure]) {
-        let Some(Current { topology, .. }) = &self.current else { return };
+    /// Has the shards compare their data if a member could be marked away but for that, or this node be
+    /// refilled. Adds the request for that refill to the `departures` once they have.
+    fn check_away(&mut self, departures: &mut Vec<Departure>) {
+        let Some(Current { topology, me, .. }) = &self.current else { return };
         let is_possible = |departure: &&Departure| {
             departure.how == Leave::Away
                 && !departure.is_under_way(topology)
                 && departure.obstacle(topology, |id| self.detector.is_down(id)).is_none()
         };
-        let member = departures.iter().find(is_possible).map(|it| it.member);
+        let refill = Departure { member: *me, how: Leave::Refill };
+        let may_refill = self.away.wants_refill(self.now, topology.epoch)
+            && (refill.is_under_way(topology)
+                || refill.obstacle(topology, |id| self.detector.is_down(id)).is_none());
+        let member = departures.iter().find(is_possible).map(|it| it.member).or(may_refill.then_some(*me));
         let candidate = |member| Candidate {
             member,
             incarnation: self.detector.suspicions().incarnation_of(member),
             epoch: topology.epoch,
         };
         self.away.follow(member.map(candidate));
+        departures.extend(Some(refill).filter(|_| self.away.redundant() == Some(*me)));
     }
 
     /// Gathers what is requested and known now.
@@ -304,8 +311,8 @@ impl Control {
         now: Micros,
         judge: impl FnOnce(&Topology, &Requests<'_>) -> T,
     ) -> Option<T> {
-        let departures = self.departures.requested(now);
-        self.check_away(&departures);
+        let mut departures = self.departures.requested(now);
+        self.check_away(&mut departures);
         let current = self.current.as_ref()?;
         self.keyspace_events.keep(|(epoch, _)| *epoch == current.topology.epoch);
         let requests = Requests {
@@ -318,6 +325,7 @@ impl Control {
             reports: &self.reports,
             adopted: &self.adopted(),
             dead_newcomers: self.joins.dead(),
+            caught_up: &self.learners.caught_up(now),
             long_down: &self.detector.suspicions().down_for(now, GIVEN_UP_AFTER),
             extension: &current.extension,
             redundant: self.away.redundant(),
@@ -366,7 +374,7 @@ impl Control {
             )
         });
         let Some((amount, may_change, is_own)) = judged else { return };
-        if may_change {
+        if may_change || self.away.comparison().is_some() {
             // Requests end when they are not repeated, and what is in the way of a successor may end at any
             // time.
             self.schedule.look_again_by(now + Micros::from_millis(500));
@@ -605,6 +613,7 @@ impl Control {
         }
         self.conflicts.end(|conflict| conflict.kind == ConflictKind::Replacement);
         self.forked.clear();
+        self.learners = Learners::default();
         self.inheritance.take_if(|inheritance| !inheritance.is_open(&extension));
         let at_risk_before = before.as_ref().map_or(0, |before| before.extension.at_risk.len());
         match extension.at_risk.len() {
@@ -618,6 +627,8 @@ impl Control {
         if is_refilling(&topology) && !was_refilling && !is_put_back {
             self.out.notice(match () {
                 () if is_away => Notice::WasAway,
+                () if is_void && before.is_none() => Notice::RefillGoesOn,
+                () if is_void && self.away.redundant() == Some(me) => Notice::RefilledForRoom,
                 () if is_void => Notice::DataDamaged,
                 () => Notice::StoreLost,
             });
@@ -705,6 +716,24 @@ impl Control {
         if self.reports.on_told(from, reports, &current.topology) {
             self.schedule.look_again(now);
         }
+    }
+
+    pub(super) fn on_shard_caught_up(&mut self, now: Micros, epoch: Epoch, groups: u16) {
+        if self.is_in_epoch(epoch) && self.learners.on_shard(now, groups) {
+            let first: Vec<MemberId> = self.first_live().take(2).collect();
+            first.into_iter().for_each(|to| self.out.say(to, Word::CaughtUp { epoch }));
+        }
+    }
+
+    pub(super) fn on_caught_up(&mut self, now: Micros, from: MemberId, epoch: Epoch) {
+        if self.is_in_epoch(epoch) {
+            self.learners.on_member(now, from);
+            self.schedule.look_again(now);
+        }
+    }
+
+    fn is_in_epoch(&self, epoch: Epoch) -> bool {
+        self.current.as_ref().is_some_and(|current| current.topology.epoch == epoch)
     }
 
     // --- comparing topologies and folders with other nodes ---

@@ -61,6 +61,15 @@ pub enum Input {
         /// Which group.
         group: u8,
     },
+    /// A shard is behind in none of the journals that this node is learning.
+    CaughtUp {
+        /// Of its view.
+        epoch: Epoch,
+        /// A bit for each group of partitions that it serves.
+        groups: u16,
+    },
+    /// In the view of this epoch a shard waits to erase its data, and to be refilled.
+    AwaitsRefill(Epoch),
     /// A journal of this partition has forked.
     Forked {
         /// Which.

@@ -77,6 +77,7 @@ use outbox::Outbox;
 use planning::admission::Admission;
 use planning::away::AwayCheck;
 use planning::inheritance::Inheritance;
+use planning::learners::Learners;
 use planning::newcomers::Joins;
 use planning::protocol_gate::ProtocolGate;
 use planning::repeated::Repeated;
@@ -108,6 +109,7 @@ pub struct Control {
     proposer: Proposer<Bytes>,
     admission: Admission,
     joins: Joins,
+    learners: Learners,
     departures: Repeated<Departure>,
     assignments: Repeated<Assignment>,
     keyspaces: Repeated<KeyspaceRequest>,
@@ -170,6 +172,7 @@ impl Control {
             proposer,
             admission: Admission::new(random.fork("admission"), config.sabotage),
             joins: Default::default(),
+            learners: Learners::default(),
             departures: Repeated::default(),
             assignments: Repeated::default(),
             keyspaces: Repeated::default(),
@@ -367,6 +370,11 @@ impl Control {
                 self.detector.members().for_each(|member| self.out.say(member, Word::AcceptLoss));
             }
             Input::Forked { partition, since } => self.on_forked(now, partition, since),
+            Input::CaughtUp { epoch, groups } => self.on_shard_caught_up(now, epoch, groups),
+            Input::AwaitsRefill(epoch) => {
+                self.away.on_refill_wish(now, epoch);
+                self.schedule.look_again(now);
+            }
             Input::Written => self.folder.on_written(),
             Input::Compared { number, group } => {
                 self.away.on_compared(number, group);
@@ -597,6 +605,7 @@ impl Control {
             Word::StartKnown { .. } => {}
             Word::PutBack { start, misled } => self.on_put_back(now, from, start, &misled),
             Word::AcceptLoss => self.accept_loss(now),
+            Word::CaughtUp { epoch } => self.on_caught_up(now, from, epoch),
         }
     }
 

@@ -81,6 +81,10 @@ pub enum Notice {
     WasAway,
     /// This node's data is damaged: it is thrown away, and the others refill it.
     DataDamaged,
+    /// This node's disk has no room for a copy beside its old data: that is erased, and the others refill it.
+    RefilledForRoom,
+    /// This node has started in the middle of a refill, whose reason is not stored.
+    RefillGoesOn,
     /// The data folder of a member, which may be this node, is an old copy: it does not vote until it is refilled.
     FolderPutBack(MemberId),
     /// A node contradicts this one about its cluster.

@@ -1,7 +1,7 @@
 //! Inputs and outputs of a shard: what its driver hands in, and what the driver has to perform. Also its configuration
 //! and its counters.
 
-use super::catch_up::CatchUpLimits;
+use super::catch_up::{CatchUpLimits, Standing};
 use super::client::{Op, Reply, Request, RequestId};
 use super::kept::{KeptDone, KeptWrite};
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex, VecMap};
@@ -249,6 +249,16 @@ pub enum ToControl {
         /// Which group.
         group: u8,
     },
+    /// The shard is behind in none of the journals that this node is learning. It says so again and again.
+    CaughtUp {
+        /// Of its view.
+        epoch: Epoch,
+        /// A bit for each group of partitions that it serves.
+        groups: u16,
+    },
+    /// In the view of this epoch the shard waits to erase its data, and to be refilled. It says so again and
+    /// again.
+    AwaitsRefill(Epoch),
     /// A journal of this partition has forked.
     Forked {
         /// Which.
@@ -343,6 +353,8 @@ pub struct KeyCount {
     pub expiring: u64,
     /// The milliseconds that those have left, added up.
     pub expiring_ms: u64,
+    /// Their size before compression. Only strong keyspaces count it.
+    pub bytes: u64,
 }
 
 /// Counts since the start, for metrics. All only grow, but for the gauges.
@@ -405,6 +417,9 @@ pub struct Counters {
     pub journal_copies: u64,
     /// Records that a step or a read had to get from the tables on the data thread.
     pub reads_in_place: u64,
+    /// Gauge: what the shard still lacks.
+    #[serde(skip)]
+    pub standing: Standing,
 }
 
 /// The disk of a shard, for status pages and metrics.

@@ -1,6 +1,7 @@
 //! The parts of a shard that wait for something, and which of them gets a request, a message or a result.
 
 use super::available::Available;
+use super::catch_up::Standing;
 use super::client::{Client, Op, Refusal};
 use super::context::{Context, Envelope, IN_FLIGHT_MAX, Part};
 use super::gc::Gc;
@@ -9,6 +10,7 @@ use super::pending::PartId;
 use super::repair::Repair;
 use super::replica::Replica;
 use super::scan::Scans;
+use super::store::JournalId;
 use crate::base::{MemberId, Order, PartitionId};
 use crate::message::{DataMessage, OpId, RefusedWhy, WriteAnswer};
 use crate::ring::{ClusterView, fence};
@@ -65,7 +67,11 @@ impl Parts {
     pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
         match op {
             Op::Scan { .. } if cx.has_journals(client.keyspace) => self.journals.on_request(cx, client, op),
-            Op::Scan { .. } | Op::Count { .. } => self.scans.on_request(cx, client, &op),
+            Op::Scan { partition, .. } | Op::Count { partition } => {
+                let lacks_steps =
+                    self.journals.is_far_behind(cx, JournalId { partition, keyspace: client.keyspace });
+                self.scans.on_request(cx, client, &op, lacks_steps)
+            }
             _ if cx.is_strong(client.keyspace) && !matches!(op, Op::Explain { .. }) => {
                 match cx.view().extension.is_in_force() {
                     true => self.journals.on_request(cx, client, op),
@@ -82,10 +88,15 @@ impl Parts {
             return;
         }
         let head = Envelope { from, partition, op: message.op() };
-        if matches!(message, Write(_) | Forward(_) | Journal(_)) {
+        // No step waits for a learner, so its copy must not slow the clients of others down.
+        if matches!(message, Write(_) | Forward(_))
+            || (matches!(message, Journal(_)) && !cx.view().is_learner(partition))
+        {
             cx.tell_pressure(head);
         }
         match message {
+            // Without an answer another owner is asked.
+            Count { keyspace, .. } if self.journals.is_far_behind(cx, JournalId { partition, keyspace }) => {}
             Pressure { steps } => cx.on_pressure(head, steps),
             Write(write) => self.replica.on_peer_write(cx, head, write),
             Read(read) => self.replica.on_peer_read(cx, head, &read),
@@ -123,7 +134,7 @@ impl Parts {
             self.repair.on_topology(cx, old);
         }
         self.repair.on_view(cx, old);
-        self.journals.on_view(cx);
+        self.journals.on_view(cx, old);
         let Some(old) = old else { return };
         // Requests follow the view, oldest first. Other operations time out and begin again.
         let mut ops: Vec<OpId> = self.available.op_ids().collect();
@@ -132,6 +143,20 @@ impl Parts {
             self.available.revise(cx, op, old);
         }
     }
+
+    /// Returns what the shard still lacks.
+    pub fn standing(&self, cx: &Context) -> Standing {
+        let Some(view) = cx.try_view() else { return Standing::default() };
+        let (of_journals, awaits_hints) = (self.journals.standing(cx), cx.status.behind_groups != 0);
+        Standing {
+            returns: Some(view.returns),
+            is_catching_up: of_journals.is_catching_up || awaits_hints,
+            is_receiving: of_journals.is_receiving || self.repair.is_pulling(),
+            progress: self.repair.progress().filter(|_| of_journals.no_room.is_none()),
+            ..of_journals
+        }
+    }
+
     /// Regular work.
     pub fn tick(&mut self, cx: &mut Context) {
         if cx.try_view().is_none() {

@@ -188,7 +188,9 @@ impl Scans {
     pub fn op_count(&self) -> usize {
         self.ops.len()
     }
-    pub fn on_request(&mut self, cx: &mut Context, client: Client, op: &Op) {
+
+    /// `lacks_steps` says that this node is far behind in the journal of the partition.
+    pub fn on_request(&mut self, cx: &mut Context, client: Client, op: &Op, lacks_steps: bool) {
         let (partition, needed, page) = match *op {
             Op::Scan { partition, from_hash: from, limit, with_expired } => {
                 let page = MergedPage {
@@ -209,7 +211,8 @@ impl Scans {
         };
         if op.page.is_none() && op.left.first() == Some(&cx.me()) {
             // A node that has just come back may have missed many writes.
-            let is_stale = op.left.len() > 1 && (cx.is_refilling() || cx.status.is_behind(partition));
+            let is_stale =
+                op.left.len() > 1 && (lacks_steps || cx.is_refilling() || cx.status.is_behind(partition));
             match live_keys(cx, partition, client.keyspace).filter(|_| !is_stale) {
                 Some(count) if ended(cx, partition, client.keyspace).is_none() => {
                     return cx.reply(client.id, Reply::Count(count));

@@ -85,6 +85,30 @@ const _: () =
 const _: () = assert!(VOTE_TRANSFER_RETRY_AFTER.0 < VOTE_TRANSFER_KEPT_FOR.0);
 const _: () = assert!(SILENT_AFTER.0 < FETCH_TIMEOUT.0, "silence ends a fetch before its timeout does");
 
+// --- Catching up ---
+
+/// An owner is behind once it has lacked a committed step for this long.
+pub const LACKING_MAX: Micros = ms(10_000);
+/// An owner whose disk has taken no step for so long will not catch up by steps.
+pub const STALLED_AFTER: Micros = ms(5_000);
+/// It has caught up once a round has taken less than this.
+pub const CATCH_UP_ROUND_MAX: Micros = ms(2_000);
+/// It asks the other owners again after this time at first, unless it is fetching.
+pub const CATCH_UP_ASK_EVERY: Micros = ms(300);
+/// Pages grow while they take at most this much longer than the smallest ones, and shrink at twice as much.
+pub const PAGE_TIME: Micros = ms(50);
+/// An owner that is far behind waits so long for a page from a source that is silent, but not down.
+pub const PAGE_OVERDUE_AFTER: Micros = ms(1_000);
+/// The size of pages is learned anew after a pause of this length.
+pub const PAGE_SIZE_KEPT_FOR: Micros = ms(2_000);
+/// The rate of a transfer is taken over this time, or up to twice as much.
+pub const RATE_WINDOW: Micros = ms(5_000);
+
+const _: () = assert!(3 * CATCH_UP_ASK_EVERY.0 < CATCH_UP_ROUND_MAX.0, "a round outlasts lost questions");
+const _: () = assert!(CATCH_UP_ROUND_MAX.0 < LACKING_MAX.0, "an owner that has caught up is not behind");
+const _: () = assert!(2 * PAGE_TIME.0 < SILENT_AFTER.0, "a page silences no peer");
+const _: () = assert!(FETCH_BACKOFF.0 < PAGE_SIZE_KEPT_FOR.0, "a throttled copy keeps its size of pages");
+
 // --- Requests ---
 
 /// The longest time that the next request of a busy journal waits for more transactions.

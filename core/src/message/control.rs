@@ -198,6 +198,12 @@ pub enum Word {
     },
     /// An operator accepts that acknowledged writes may be lost. Repeated until the topology shows it.
     AcceptLoss,
+    /// I am a learner, and behind in none of the journals that move to me. Repeated while that holds. It needs
+    /// protocol 6.
+    CaughtUp {
+        /// Of the speaker's topology.
+        epoch: Epoch,
+    },
 }
 
 /// Who wants to become a member, or to come back as one.
@@ -388,6 +394,7 @@ impl Word {
             Word::StartKnown { .. } => 26,
             Word::PutBack { .. } => 27,
             Word::AcceptLoss => 28,
+            Word::CaughtUp { .. } => 29,
         }
     }
     fn encode(&self, w: &mut Writer<'_>) {
@@ -412,7 +419,7 @@ impl Word {
                 w.u16(target.0);
                 w.u8(u8::from(*alive));
             }
-            Word::Fetch { have } => w.varint(have.0),
+            Word::Fetch { have: epoch } | Word::CaughtUp { epoch } => w.varint(epoch.0),
             Word::Topology { bytes } => w.bytes(bytes),
             Word::Prepare { epoch, ballot } | Word::Accepted { epoch, ballot } => {
                 w.varint(epoch.0);
@@ -517,6 +524,7 @@ impl Word {
             }
             27 => Word::PutBack { start: r.u64()?, misled: read_members(r)? },
             28 => Word::AcceptLoss,
+            29 => Word::CaughtUp { epoch: Epoch(r.varint()?) },
             _ => return Err(r.error("a known control message")),
         })
     }
@@ -660,6 +668,7 @@ mod tests {
             },
             Word::PutBack { start: 5, misled: alloc::vec![MemberId(2)] },
             Word::AcceptLoss,
+            Word::CaughtUp { epoch },
         ];
         let mut samples: Vec<ControlMessage> =
             words.into_iter().map(|word| ControlMessage::Said { header: header.clone(), word }).collect();

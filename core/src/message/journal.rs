@@ -78,8 +78,9 @@ pub enum Message {
     ReadIndexReply(Vec<(u32, Result<Head, RefusedWhy>)>),
 
     /// Send the steps after `from`. With a `cursor`, send the records from that record key on instead. Send
-    /// nothing if the records have more than `bytes_max` bytes.
-    Fetch { from: StepId, cursor: Option<Bytes>, bytes_max: u64 },
+    /// nothing if the records have more than `bytes_max` bytes. The page is to have about `page_bytes`, which
+    /// protocol 5 cannot say.
+    Fetch { from: StepId, cursor: Option<Bytes>, bytes_max: u64, page_bytes: Option<u32> },
     /// To [`Message::Fetch`]. The source's history comes with all pages but those of steps.
     Page(Box<Page>, History),
     /// The digest of the last applied steps of all journals of a group that both nodes own. Answered by
@@ -282,6 +283,21 @@ pub enum Page {
     },
 }
 
+fn of_pairs(pairs: &[(Bytes, Bytes)]) -> usize {
+    pairs.iter().map(|(key, value)| 4 + key.len() + value.len()).sum()
+}
+
+impl Page {
+    /// About how many bytes its steps or records take.
+    pub fn weight(&self) -> usize {
+        match self {
+            Page::Steps(steps) => steps.iter().map(|step| step.bytes().len()).sum(),
+            Page::Records { records, .. } => of_pairs(records),
+            Page::Gone => 0,
+        }
+    }
+}
+
 impl Message {
     /// Whether its receiver owes an answer.
     pub fn is_question(&self) -> bool {
@@ -336,9 +352,6 @@ impl JournalPacket {
 
     /// About how many bytes it takes on a wire.
     pub fn weight(&self) -> usize {
-        let of_pairs = |pairs: &[(Bytes, Bytes)]| -> usize {
-            pairs.iter().map(|(key, value)| 4 + key.len() + value.len()).sum()
-        };
         96 + match &self.message {
             Message::Request(request) => {
                 of_pairs(&request.scripts)
@@ -353,11 +366,7 @@ impl JournalPacket {
             Message::Promise(votes) | Message::Inheritance(votes, _) => {
                 votes.next.as_ref().map_or(0, |(_, step)| step.bytes().len())
             }
-            Message::Page(page, _) => match &**page {
-                Page::Steps(steps) => steps.iter().map(|step| step.bytes().len()).sum(),
-                Page::Records { records, .. } => of_pairs(records),
-                Page::Gone => 0,
-            },
+            Message::Page(page, _) => page.weight(),
             Message::FeedHeads(heads) => 32 * heads.len(),
             Message::Changes(steps) => steps.iter().map(|step| 48 + step.bytes.len()).sum(),
             Message::ReadIndex(list) | Message::Listen(list) => 8 * list.len(),

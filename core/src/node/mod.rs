@@ -7,6 +7,7 @@ mod route;
 
 mod picture;
 mod problems;
+mod readiness;
 mod remedy;
 
 pub use picture::{
@@ -14,13 +15,14 @@ pub use picture::{
     RepairPicture, RequestCounts, SeenPicture, SiblingPicture, Suspicion, TreePicture, WalkStep, actor_name,
     actors, dot_text, key_picture, node_picture, suspicions,
 };
-pub use problems::{Code, Disk, Facts, Problem, Severity, Unanswering, problems};
+pub use problems::{CATCHING_UP_SECONDS, Code, Disk, Facts, Problem, Severity, Unanswering, problems};
+pub use readiness::{Links, why_unavailable, why_unready};
 pub use remedy::Remedy;
 pub use route::{Addressee, Wanted, addressee, shard_of, told, wanted};
 
 use crate::base::{MemberId, Micros, Now, PartitionId, ShardIndex};
 use crate::control::{self, Assignment, Control, Departure, Destination, Notice};
-use crate::data::{self, Reply, Request, RequestId, Shard, Work, WorkDone};
+use crate::data::{self, Reply, Request, RequestId, Shard, Standing, Work, WorkDone};
 use crate::lsm;
 use crate::message::{JournalPacket, PeerMessage};
 use crate::ring::ClusterView;
@@ -301,6 +303,17 @@ impl Node {
     pub fn view(&self) -> Option<&Arc<ClusterView>> {
         self.control.view()
     }
+
+    /// What its shards still lack.
+    pub fn standing(&self) -> Standing {
+        Standing::of_node(self.shards.iter().map(Shard::standing))
+    }
+
+    /// Whether it is ready, as far as that does not depend on its connections.
+    pub fn is_ready(&self) -> bool {
+        self.view().is_some_and(|view| why_unready(view, Links::default(), &self.standing()).is_none())
+    }
+
     /// Its control plane.
     pub fn control(&self) -> &Control {
         &self.control

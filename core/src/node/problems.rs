@@ -3,12 +3,15 @@
 //! This is the only place that decides what counts as a problem. The status, the metrics and the simulator's operator all
 //! read this list. A problem goes away with its cause, so the list has no memory.
 
+mod catching_up;
 mod conflicts;
+
+pub use catching_up::CATCHING_UP_SECONDS;
 
 use super::remedy::Remedy;
 use crate::base::{MemberId, Now, PartitionId, Sabotage};
 use crate::control::{CALL_OFF_SECONDS, Loss};
-use crate::data::DiskReport;
+use crate::data::{DiskReport, Standing};
 use crate::lsm::DiskState;
 use crate::quorum::{Electorate, Plan, Purpose};
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Folder, Liveness, Member, Mode, wall_offset_ms};
@@ -65,11 +68,15 @@ pub enum Code {
     OlderMember,
     /// Nodes that should be one cluster have formed two.
     SecondCluster,
+    /// The node has been fetching what it lacks of a strong keyspace for a while.
+    CatchingUp,
+    /// Its disk has no room for the copy that it needs.
+    NoRoomToCatchUp,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 17] = {
+    pub const ALL: [Code; 19] = {
         use Code::*;
         [
             NoMember,
@@ -89,6 +96,8 @@ impl Code {
             ReloadFailed,
             OlderMember,
             SecondCluster,
+            CatchingUp,
+            NoRoomToCatchUp,
         ]
     };
 
@@ -112,6 +121,8 @@ impl Code {
             Code::ReloadFailed => "reload-failed",
             Code::OlderMember => "older-member",
             Code::SecondCluster => "second-cluster",
+            Code::CatchingUp => "catching-up",
+            Code::NoRoomToCatchUp => "no-room-to-catch-up",
         }
     }
 }
@@ -150,6 +161,12 @@ pub struct Problem {
     /// The same as a value, which the simulator's operator carries out.
     #[serde(skip)]
     pub remedy: Remedy,
+}
+
+impl Problem {
+    fn new(code: Code, severity: Severity, message: String, remedy: Remedy) -> Problem {
+        Problem { code, severity, message, next_step: remedy.to_string(), remedy }
+    }
 }
 
 /// The state of a node's disk.
@@ -232,6 +249,8 @@ pub struct Facts {
     pub left_behind: Vec<MemberId>,
     /// What was wrong with each file that its last reload left out.
     pub reload_failures: Vec<String>,
+    /// What its shards still lack.
+    pub standing: Standing,
 }
 
 /// The problems of a node, the critical ones first. `view` is `None` until the node is a member.
@@ -252,6 +271,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
             list.of_protocol(view, facts);
             list.of_folders(view);
             list.of_members(view, facts);
+            list.0.extend(catching_up::problem(view, facts));
             list.of_clocks(now, view, &facts.name);
             list.of_removal(now, view, facts);
         }
@@ -276,22 +296,10 @@ struct List(Vec<Problem>);
 
 impl List {
     fn critical(&mut self, code: Code, message: String, remedy: Remedy) {
-        self.0.push(Problem {
-            code,
-            severity: Severity::Critical,
-            message,
-            next_step: remedy.to_string(),
-            remedy,
-        });
+        self.0.push(Problem::new(code, Severity::Critical, message, remedy));
     }
     fn warning(&mut self, code: Code, message: String, remedy: Remedy) {
-        self.0.push(Problem {
-            code,
-            severity: Severity::Warning,
-            message,
-            next_step: remedy.to_string(),
-            remedy,
-        });
+        self.0.push(Problem::new(code, Severity::Warning, message, remedy));
     }
     fn of_node(&mut self, view: Option<&ClusterView>, facts: &Facts) {
         let name = &facts.name;
@@ -415,7 +423,7 @@ impl List {
         let is_missing = |member| is_silent(member) || is_old(member);
         let partitions = (0..topology.partition_count()).map(PartitionId);
         let lacks_majority = |partition: &PartitionId| {
-            let electorate = Electorate::of_partition(view, *partition);
+            let electorate = Electorate::of_journals(view, *partition);
             electorate.is_some_and(|owners| !owners.is_decided(|owner| !is_missing(owner)))
         };
         let unserved = partitions.filter(lacks_majority).count();

@@ -56,6 +56,10 @@ pub enum Remedy {
     MakeRoomOrRemove(String),
     /// Make room on the disk of this member, to which partitions move, or drain it.
     MakeRoomOrDrain(String),
+    /// Make room on the disk of a node that needs a copy.
+    MakeRoomToCatchUp,
+    /// Stop no other node while one catches up.
+    AwaitCatchUp,
     /// Check the disk, and restart the node.
     CheckDiskAndRestart,
     /// Check the disk; the node is refilled.
@@ -152,6 +156,11 @@ impl fmt::Display for Remedy {
                 f,
                 "delete keys, enlarge the disk or raise --disk-max; or run `kvorum node drain {name}`, which calls off the move to it"
             ),
+            Remedy::MakeRoomToCatchUp => write!(
+                f,
+                "enlarge the disk or raise --disk-max, and stop no other node: this one cannot take its place"
+            ),
+            Remedy::AwaitCatchUp => write!(f, "wait, and stop no other node until this one is ready"),
             Remedy::CheckDiskAndRestart => write!(
                 f,
                 "check the disk and restart the node; if other members have its keys, they also refill it on a new disk; keep the old one until then"

@@ -66,6 +66,8 @@ pub fn told(word: ToControl) -> control::Input {
         ToControl::Report(report) => control::Input::Report(report),
         ToControl::Persisted(ticket) => control::Input::Persisted(ticket),
         ToControl::Forked { partition, since } => control::Input::Forked { partition, since },
+        ToControl::CaughtUp { epoch, groups } => control::Input::CaughtUp { epoch, groups },
+        ToControl::AwaitsRefill(epoch) => control::Input::AwaitsRefill(epoch),
         ToControl::Written => control::Input::Written,
         ToControl::Compared { number, group } => control::Input::Compared { number, group },
         ToControl::SawEpoch { from, epoch } => control::Input::SawEpoch { from, epoch },

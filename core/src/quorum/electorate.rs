@@ -2,7 +2,7 @@
 //! well.
 
 use crate::base::{MemberId, Members, PartitionId};
-use crate::ring::View;
+use crate::ring::{ClusterView, View};
 
 /// The voters of a register.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,12 +13,19 @@ pub struct Electorate {
     next: Members,
     /// They are asked, so that they hold what is decided, but their word does not count: their store was lost.
     mute: Members,
+    /// The owners to be are still learners: they are sent what is proposed, and `voters` decide alone.
+    is_learning: bool,
 }
 
 impl Electorate {
     /// One set of voters.
     pub fn new(voters: impl IntoIterator<Item = MemberId>) -> Electorate {
-        Electorate { voters: voters.into_iter().collect(), next: Members::new(), mute: Members::new() }
+        Electorate {
+            voters: voters.into_iter().collect(),
+            next: Members::new(),
+            mute: Members::new(),
+            is_learning: false,
+        }
     }
     /// Those who decide about the keys of a partition. `None` if the view has no such partition.
     pub fn of_partition(view: &View, partition: PartitionId) -> Option<Electorate> {
@@ -34,6 +41,25 @@ impl Electorate {
         }
         Some(electorate)
     }
+
+    /// Those who decide the steps of a partition's journals. `None` if the view has no such partition.
+    #[doc(hidden)]
+    pub fn of_journals(view: &ClusterView, partition: PartitionId) -> Option<Electorate> {
+        let mut electorate = Electorate::of_partition(view, partition)?;
+        electorate.is_learning = view.extension.is_learning && !electorate.next.is_empty();
+        Some(electorate)
+    }
+
+    /// All of them but the learners, each once.
+    #[doc(hidden)]
+    pub fn voting_members(&self) -> impl Iterator<Item = MemberId> + '_ {
+        self.members().filter(|member| !self.is_learner(*member))
+    }
+
+    fn is_learner(&self, member: MemberId) -> bool {
+        self.is_learning && !self.voters.contains(&member)
+    }
+
     /// All of them, each once.
     pub fn members(&self) -> impl Iterator<Item = MemberId> + '_ {
         self.voters.iter().chain(self.next.iter().filter(|member| !self.voters.contains(member))).copied()
@@ -44,7 +70,7 @@ impl Electorate {
     }
     /// Whether its answers count.
     pub fn counts(&self, member: MemberId) -> bool {
-        !self.mute.contains(&member)
+        !self.mute.contains(&member) && !self.is_learner(member)
     }
     /// Whether those who agree decide.
     pub fn is_decided(&self, agrees: impl Fn(MemberId) -> bool) -> bool {
@@ -58,7 +84,7 @@ impl Electorate {
             (set.iter().filter(counts).count() as u8, set.len() as u8 / 2 + 1)
         };
         let votes = votes_of(&self.voters);
-        if self.next.is_empty() {
+        if self.next.is_empty() || self.is_learning {
             return votes;
         }
         core::cmp::min_by_key(votes, votes_of(&self.next), |(votes, needed)| {

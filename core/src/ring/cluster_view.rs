@@ -135,6 +135,12 @@ impl ClusterView {
         self.extension.allows_protocol_6()
     }
 
+    /// Whether this node is copying the journals of a partition that moves to it, and has no vote there yet.
+    #[inline]
+    pub fn is_learner(&self, partition: PartitionId) -> bool {
+        self.extension.is_learning && self.partition(partition).is_some_and(|it| it.is_gained_by(self.me))
+    }
+
     /// The members that vote on the next topology.
     pub fn voters(&self) -> Vec<MemberId> {
         self.extension.voters_of(&self.topology)

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
-//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┼ [settings] ┤
+//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┼ [settings] ┼ [learning u8] ┤
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
@@ -63,6 +63,9 @@ pub struct Extension {
     pub recovered_hash: u64,
     /// What the operator has set beyond the keyspaces.
     pub settings: Settings,
+    /// The members that partitions move to are still *learners*: they copy the journals, and no quorum of a
+    /// journal counts on them. It needs peer protocol 6.
+    pub is_learning: bool,
 }
 
 /// The cluster has taken note that a member runs on an old copy of its folder.
@@ -133,6 +136,16 @@ impl Extension {
         let void = topology.member(member).map(|member| member.void);
         self.put_back.iter().any(|noted| noted.member == member && Some(noted.epoch) == void)
     }
+
+    /// Whether `member` has asked for its refill itself, because its disk is damaged or has no room for a copy.
+    /// It has voted until then, unlike one that was away or whose folder was put back.
+    pub fn has_asked_for_refill(&self, topology: &Topology, member: MemberId) -> bool {
+        topology.member(member).is_some_and(|it| it.refilling && it.has_void_data() && !it.leaving)
+            && self.is_in_force()
+            && !self.redundant.contains(&member)
+            && !self.is_put_back(topology, member)
+    }
+
     pub(super) fn encode(&self, w: &mut Writer<'_>) {
         w.u16(self.protocol);
         w.varint(self.redundant.len() as u64);
@@ -151,7 +164,7 @@ impl Extension {
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
         w.varint(self.recovered_epoch.0);
         // Members compare hashes of these bytes, so what format 2 has stored must encode as it did.
-        let has_settings = self.settings != Settings::default();
+        let has_settings = self.settings != Settings::default() || self.is_learning;
         let has_lists = has_settings || !self.voters.is_empty() || !self.ancestors.is_empty();
         if self.single != 0 || has_lists {
             w.u16(self.single);
@@ -172,7 +185,10 @@ impl Extension {
             }
             w.u64(self.recovered_hash);
         }
-        if has_settings {
+        if self.is_learning {
+            self.settings.encode_whole(w);
+            w.u8(1);
+        } else if has_settings {
             self.settings.encode(w);
         }
     }
@@ -225,6 +241,7 @@ impl Extension {
         }
         if r.remaining() > 0 {
             extension.settings = Settings::decode(r)?;
+            extension.is_learning = r.remaining() > 0 && r.u8()? != 0;
         }
         Ok(extension)
     }

@@ -41,6 +41,7 @@ pub fn undisturbed(old: &ClusterView, new: &ClusterView) -> Vec<PartitionId> {
         && old.members == new.members
         && before.at_risk == after.at_risk
         && before.merging == after.merging
+        && before.is_learning == after.is_learning
         && before.to_merge == after.to_merge
         && before.put_back == after.put_back
         && before.recovered_epoch == after.recovered_epoch;

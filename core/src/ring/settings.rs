@@ -68,6 +68,20 @@ impl Settings {
     }
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
+        let random = self.encode_limits(w);
+        if random != 0 {
+            w.u16(random);
+        }
+    }
+
+    /// Appends its bytes with none left out, so that others can follow.
+    pub fn encode_whole(&self, w: &mut Writer<'_>) {
+        let random = self.encode_limits(w);
+        w.u16(random);
+    }
+
+    /// Appends all that comes before `random`, and returns that.
+    fn encode_limits(&self, w: &mut Writer<'_>) -> u16 {
         w.u8(u8::from(self.standalone));
         w.u16(self.keyspace_events);
         w.varint(self.limits.len() as u64);
@@ -78,10 +92,9 @@ impl Settings {
             w.varint(limits.ttl_max_ms);
             random |= u16::from(limits.evict == EvictionPolicy::Random) << (keyspace.0 & 15);
         }
-        if random != 0 {
-            w.u16(random);
-        }
+        random
     }
+
     /// Reads what [`Settings::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Result<Settings, DecodeError> {
         let mut settings =

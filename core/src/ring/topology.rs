@@ -186,6 +186,12 @@ impl PartitionState {
     pub fn to_be(&self) -> &[MemberId] {
         if self.next.is_empty() { &self.owners } else { &self.next }
     }
+
+    /// Whether the partition is moving to `member`.
+    pub(crate) fn is_gained_by(&self, member: MemberId) -> bool {
+        self.next.contains(&member) && !self.owners.contains(&member)
+    }
+
     /// Whether `member` merges the partition from its owners before those of `next` take over: it is new to it, or one
     /// copy goes and no other takes its place.
     pub fn is_to_merge(&self, member: MemberId) -> bool {
@@ -280,7 +286,7 @@ impl Topology {
     }
     /// Whether any partition is moving to a member.
     pub(crate) fn is_receiving(&self, id: MemberId) -> bool {
-        self.partitions.iter().any(|state| state.next.contains(&id) && !state.owners.contains(&id))
+        self.partitions.iter().any(|state| state.is_gained_by(id))
     }
     /// The settings of a keyspace.
     pub fn keyspace(&self, id: KeyspaceId) -> Option<&Keyspace> {

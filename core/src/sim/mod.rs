@@ -36,8 +36,8 @@ pub use cluster::Digest;
 pub use faults::{Profile, calm_script, default_script};
 pub use options::{FaultLevels, Level, Options};
 pub use run::{
-    LAST_ANSWERS, RunReport, digest_of, run, run_counted, run_counted_twice, run_options, run_twice,
-    trace_of, trace_of_script,
+    RunReport, digest_of, run, run_counted, run_counted_twice, run_options, run_twice, trace_of,
+    trace_of_script,
 };
 pub use script::{
     Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Habit, Line, NODE_COUNT_MAX, NetworkRates,
@@ -48,4 +48,4 @@ pub use verdict::{Checker, Verdict, Violation, ViolationPicture, checker_of};
 #[cfg(test)]
 pub(crate) use workloads::Teller;
 pub use workloads::{CallEnd, CallNumber, Guest, GuestAnswer, SubmitError, commands};
-pub use world::{Flight, Rest, World};
+pub use world::{Flight, LAST_ANSWERS, Rest, World};

@@ -7,14 +7,10 @@ use super::faults::default_script;
 use super::options::Options;
 use super::script::Script;
 use super::verdict::{Checker, Violation};
-use super::world::World;
+use super::world::{LAST_ANSWERS, World};
 use crate::base::Micros;
 use alloc::{format, vec::Vec};
 use serde::Serialize;
-
-/// How long after the script's end clients that were told to rest still wait for their last answers. Only then is a run
-/// judged, so it is a part of what a digest stands for.
-pub const LAST_ANSWERS: Micros = Micros::from_millis(1_500);
 
 /// How a run ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -49,6 +49,10 @@
 //! at TIME work MILLISECONDS              one of them runs scripts that work for so long; 0 ends it
 //! at TIME turns MICROSECONDS             nodes gather their inputs for up to so long; 0 ends it
 //! at TIME protocol NODE 5|6              from its next start on, that is its newest peer protocol
+//! at TIME fill N                         the steady clients write N keys of 2,000 random bytes, one every 2 ms
+//! at TIME size NODE BYTES                its disk has that size
+//! at TIME await NODE|all                 the rest of the script is put off until that node is ready, or until all that run
+//!                                        are ready and hear each other. With this line `progress` lets no request fail
 //! at 0s clients HABIT                    the clients are stubborn, hasty, repeating or deleting
 //! at 0s pipelines                        further connections pipeline commands, transactions and flushes
 //! at 0s single                           the cluster is founded with a single keyspace
@@ -366,6 +370,11 @@ impl Script {
     /// Whether any line has such an action.
     pub(crate) fn has(&self, is_such: impl Fn(&Action) -> bool) -> bool {
         self.lines.iter().any(|line| is_such(&line.action))
+    }
+
+    /// Whether it has the line `await`.
+    pub(crate) fn awaits(&self) -> bool {
+        self.has(|action| matches!(action, Action::Strain(Strain::Await(_))))
     }
 
     /// Whether it breaks something and does not heal it afterwards. Told from the script alone, so that a replay is judged

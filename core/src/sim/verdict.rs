@@ -133,6 +133,8 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::WorkingProposerDisplaced
         | Bug::RequestTimeCountsWork
         | Bug::LargeAnswerNotStored
+        | Bug::ReadyWhileBehind
+        | Bug::JoinerVotesAtOnce
         | Bug::FullVoterNotAskedFirst => Checker::Progress,
         Bug::StepTrustsOneClock | Bug::IdleRequestForgotten | Bug::TimeoutDropsPop => Checker::C2,
         Bug::WokenConsumerNotPending => Checker::C2,

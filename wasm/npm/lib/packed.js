@@ -28,6 +28,7 @@ export const MESSAGE_KINDS = Object.freeze({
   26: "StartKnown",
   27: "PutBack",
   28: "AcceptLoss",
+  29: "CaughtUp",
   257: "Write",
   258: "WriteAnswer",
   259: "Read",

@@ -3,11 +3,17 @@
 //! An acknowledged write may be on that member and on one other owner only. Once the member's copy is given up, one more
 //! lost disk would lose the write. So the shards first have all other members deliver their hints and compare their data
 //! (`data/gc/rounds.rs`). The result counts while the topology stays the same and the member stays down.
+//!
+//! A node whose disk has no room for a copy has the same done without itself, before it asks to be refilled and again
+//! before it erases its data.
 
-use crate::base::{Epoch, MemberId, ShardIndex};
+use crate::base::{Epoch, MemberId, Micros, ShardIndex};
 use crate::ring::Comparison;
 
-/// The member that is to be marked away, and what would make a comparison void.
+/// A shard's word that it awaits a refill counts for so long.
+const WISH_HEARD_FOR: Micros = Micros::from_millis(500);
+
+/// The member that is to be marked away or refilled, and what would make a comparison void.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Candidate {
     pub member: MemberId,
@@ -22,6 +28,8 @@ pub(crate) struct AwayCheck {
     number: u64,
     /// A bit for each group of partitions that has been compared.
     compared: u16,
+    /// The epoch in which a shard of this node last awaited a refill, and when.
+    refill_wish: Option<(Epoch, Micros)>,
 }
 
 const _: () = assert!(ShardIndex::COUNT_MAX as u32 == u16::BITS, "a bit for each group");
@@ -30,9 +38,19 @@ impl AwayCheck {
     /// This is the candidate now. Another one than before needs a comparison of its own.
     pub fn follow(&mut self, candidate: Option<Candidate>) {
         if self.candidate != candidate {
-            *self = AwayCheck { candidate, number: self.number + 1, compared: 0 };
+            *self = AwayCheck { candidate, number: self.number + 1, compared: 0, ..*self };
         }
     }
+
+    pub fn on_refill_wish(&mut self, now: Micros, epoch: Epoch) {
+        self.refill_wish = Some((epoch, now));
+    }
+
+    /// Whether a shard awaits a refill in that epoch.
+    pub fn wants_refill(&self, now: Micros, epoch: Epoch) -> bool {
+        self.refill_wish.is_some_and(|(wished_in, at)| wished_in == epoch && now < at + WISH_HEARD_FOR)
+    }
+
     /// What the shards are asked for.
     pub fn comparison(&self) -> Option<Comparison> {
         self.candidate.map(|candidate| Comparison { without: candidate.member, number: self.number })

@@ -4,6 +4,8 @@
 //! Stable(old) ── join ──▶ Joint(old, next) ── all ready ──▶ Stable(next), old releasing ── handed over ──▶ Stable(next)
 //! ```
 //!
+//! The journals of a partition have a stage before the joint one, in which its new owners are `learners`.
+//!
 //! A member that leaves goes the same way: its partitions move to others. One that hands over itself (`drain`) is
 //! *releasing* every partition, for it may hold hints of any. Once no partition names it, it is a member no more.
 //!
@@ -13,6 +15,7 @@ use super::assignment::{Assigned, Assignment};
 use super::departure::{Departure, Leave, loss_obstacle};
 use super::inheritance::Inheritance;
 use super::keyspaces::KeyspaceRequest;
+use super::learners;
 use super::newcomers::call_off;
 use super::reports::{Reports, Subject, holds};
 use super::safeguards::extend;
@@ -47,6 +50,8 @@ pub(crate) struct Requests<'a> {
     pub long_down: &'a [MemberId],
     /// Newcomers that have been down long enough for their join to be called off.
     pub dead_newcomers: &'a [MemberId],
+    /// Learners that have caught up.
+    pub caught_up: &'a [MemberId],
     /// The extension of the topology in force.
     pub extension: &'a Extension,
     /// A member that is down, and whose writes are all on the other owners.
@@ -90,6 +95,7 @@ impl Requests<'_> {
     fn can_settle(&self, id: PartitionId, state: &PartitionState) -> bool {
         let mut new = state.next.iter().filter(|member| state.is_to_merge(**member));
         !state.next.is_empty()
+            && !self.extension.is_learning
             && !self.extension.is_merging(id)
             && !self.keeps_owners(id, state)
             && new.all(|member| self.is_ready(id, state, *member))
@@ -172,9 +178,19 @@ impl Requests<'_> {
             })
         })
     }
+
+    /// Whether new moves wait for a member that has asked to be refilled. Its repair rounds need settled partitions.
+    fn awaits_refill(&self, topology: &Topology) -> bool {
+        let mut refilling = topology.members.iter().filter(|it| it.refilling && !self.is_down(it.id));
+        refilling.any(|member| self.extension.has_asked_for_refill(topology, member.id))
+    }
+
     /// Whether this can be decided now.
     fn can_assign(&self, topology: &Topology, assignment: &Assignment) -> bool {
-        !assignment.is_done(topology) && assignment.obstacle(topology, |id| self.is_down(id)).is_none()
+        let is_early = matches!(assignment.what, Assigned::Zone(_)) && self.awaits_refill(topology);
+        !is_early
+            && !assignment.is_done(topology)
+            && assignment.obstacle(topology, |id| self.is_down(id)).is_none()
     }
     /// Whether the settings of a keyspace can change now.
     pub(super) fn can_alter_keyspace(&self, topology: &Topology, request: &KeyspaceRequest) -> bool {
@@ -204,7 +220,8 @@ impl Requests<'_> {
             None => {
                 topology.members.len() < MEMBER_COUNT_MAX
                     && topology.next_member < u16::MAX
-                    && topology.partitions.iter().all(|state| state.next.is_empty())
+                    && (self.extension.is_learning || topology.partitions.iter().all(|it| it.next.is_empty()))
+                    && !self.awaits_refill(topology)
                     && !self.is_early(topology, request)
             }
         }
@@ -244,6 +261,7 @@ pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
         || requests.users.iter().any(|request| request.is_open(topology))
         || requests.keyspace_events.is_some_and(|it| it != requests.extension.settings.keyspace_events)
         || requests.changes_extension(topology)
+        || learners::can_promote(topology, requests)
         || requests.raise.is_some()
     {
         amount = Amount::All;
@@ -284,6 +302,7 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
         reclaim(&mut next);
     }
     retire(&mut next);
+    learners::decide(&mut next, &mut extension, topology, requests);
     extension.settings.keyspace_events =
         requests.keyspace_events.unwrap_or(extension.settings.keyspace_events);
     if fence::is_needed((topology, requests.extension), (&next, &extension)) {
@@ -533,6 +552,7 @@ mod tests {
                 adopted: &adopted,
                 long_down,
                 dead_newcomers: &[],
+                caught_up: &[],
                 extension: &Extension::default(),
                 redundant: None,
                 inheritance: None,

@@ -1,6 +1,7 @@
 //! Planning: collects what nodes, operators and shards request, and computes the next topology from it.
 //!
 //! - `admission` says who may join, and `newcomers` calls off joins that cannot finish.
+//! - `learners` says when the new owners of a partition get their votes.
 //! - `departure` says who may leave, and `away` whether the others can do without a member's data.
 //! - `assignment`, `keyspaces` and `users` are requests of operators, which `repeated` keeps.
 //! - `reports` keeps what shards say, and `protocol_gate` whether all members speak the newest protocol.
@@ -17,6 +18,7 @@ pub mod departure;
 pub mod evolution;
 pub mod inheritance;
 pub mod keyspaces;
+pub mod learners;
 pub mod newcomers;
 pub mod protocol_gate;
 pub mod repeated;

@@ -3,7 +3,7 @@
 use super::leaving::leave;
 use super::world::{Stop, World, address};
 use crate::base::{BTreeSet, MemberId, Micros};
-use crate::control::{Leave, Notice};
+use crate::control::{Input, Leave, Notice};
 use alloc::vec::Vec;
 
 fn owners(world: &World) -> Vec<BTreeSet<MemberId>> {
@@ -114,4 +114,39 @@ fn a_member_can_be_drained_while_partitions_move_to_it() {
     let before = owners(&world);
     leave(&mut world, &[4], Leave::Drain);
     assert_eq!(owners(&world), before);
+}
+
+#[test]
+fn learners_are_promoted_together_under_a_new_since() {
+    let mut world = stalled(1, 2);
+    let learning = world.view(0).unwrap().clone();
+    assert!(learning.extension.is_learning);
+    let say_caught_up = |world: &mut World, node| {
+        world.feed(node, Input::CaughtUp { epoch: learning.topology.epoch, groups: u16::MAX })
+    };
+    say_caught_up(&mut world, 1);
+    world.run(2_500);
+    say_caught_up(&mut world, 2);
+    world.run(1_000);
+    assert_eq!(world.epoch, learning.topology.epoch, "the first one's word is too old");
+
+    world.transfer = Micros::from_secs(100_000_000);
+    say_caught_up(&mut world, 1);
+    world.run(1_000);
+    let joint = world.view(0).unwrap();
+    assert!(!joint.extension.is_learning);
+    for (before, after) in learning.topology.partitions.iter().zip(&joint.topology.partitions) {
+        assert_eq!((&before.owners, &before.next), (&after.owners, &after.next));
+        assert!(after.since > before.since);
+    }
+}
+
+#[test]
+fn a_further_node_is_admitted_while_others_learn() {
+    let mut world = stalled(1, 1);
+    world.transfer = Micros::from_secs(100_000_000);
+    world.start_all(1);
+    world.run(2_000);
+    let view = world.view(0).unwrap();
+    assert!(view.extension.is_learning && view.extension.newcomers.len() == 2);
 }

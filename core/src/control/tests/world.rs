@@ -39,6 +39,7 @@ enum Event {
     Message { from: usize, to: usize, member: Option<MemberId>, bytes: Bytes },
     Persisted { node: usize, life: u64 },
     Report { node: usize, life: u64, report: Report },
+    CaughtUp { node: usize, life: u64, epoch: Epoch },
     Link { node: usize, other: usize, up: bool },
 }
 
@@ -402,6 +403,13 @@ impl World {
                     self.push(at, Event::Report { node: index, life, report });
                 }
             }
+            Event::CaughtUp { node: index, life, epoch } => {
+                let node = &self.nodes[index];
+                if node.life == life && node.view.as_ref().is_some_and(|view| view.topology.epoch == epoch) {
+                    self.feed(index, Input::CaughtUp { epoch, groups: u16::MAX });
+                    self.push(self.now + Micros(100 * MS), Event::CaughtUp { node: index, life, epoch });
+                }
+            }
             Event::Link { node, other, up } => {
                 let is_up = self.nodes[other].control.is_some();
                 if up && !self.connects(node, other) {
@@ -477,6 +485,10 @@ impl World {
                 for report in awaited(&view) {
                     let at = self.now + Micros(self.random.below(self.transfer.0 + 1));
                     self.push(at, Event::Report { node: index, life, report });
+                }
+                if view.extension.is_learning && view.topology.is_receiving(view.me) {
+                    let at = self.now + Micros(self.random.below(self.transfer.0 + 1));
+                    self.push(at, Event::CaughtUp { node: index, life, epoch: view.topology.epoch });
                 }
                 // A node connects to each member that is new to it. Only a closed gate needs to hear that.
                 let before = self.nodes[index].view.replace(view.clone());

@@ -1,4 +1,4 @@
-//! What `repair` and `journal` publish for the other parts: of which partitions this node's data is not to be trusted yet.
+//! What `repair`, `gc` and `journal` publish for the other parts: of which partitions this node's data is not to be trusted yet.
 
 use super::Context;
 use crate::base::{Epoch, PartitionId, VecMap, VecSet};
@@ -17,6 +17,10 @@ pub struct PartitionStatus {
     pub forked: VecMap<PartitionId, Epoch>,
     /// The topology says that this store's data is void. It takes no writes until the data is deleted.
     pub is_void: bool,
+    /// A bit for each group in which the other owners have compared their data since this store became void.
+    pub redundant_groups: u16,
+    /// The topology has had this node refilled since its start.
+    pub was_refilled: bool,
 }
 
 impl PartitionStatus {

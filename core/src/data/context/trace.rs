@@ -44,14 +44,8 @@ impl Context {
         let majority =
             |members: &[MemberId]| if members.is_empty() { 0 } else { members.len() as u8 / 2 + 1 };
         let state = self.partition(partition);
-        self.trace_started(
-            id,
-            requester,
-            verb,
-            partition,
-            [majority(&state.owners), majority(&state.next)],
-            key,
-        );
+        let next = if self.view().extension.is_learning { &[] } else { &state.next[..] };
+        self.trace_started(id, requester, verb, partition, [majority(&state.owners), majority(next)], key);
     }
     pub fn trace_ended(&mut self, id: OpId, ended: Ended, acks: u8, hinted: u8) {
         self.trace_op(Kind::RequestEnded, id, &[ended as u32, u32::from(acks), u32::from(hinted)]);

@@ -24,7 +24,8 @@
 //!
 //! A *repair round* has only the steps `Home` and `Agree`, and leaves out one member that is down. In its `Home` the
 //! owners of journals catch up with each other too, for trees do not cover those. Afterwards the other owners have all of that
-//! member's writes, and it can be marked away (`control/planning/away.rs`).
+//! member's writes, and it can be marked away (`control/planning/away.rs`). A node that is to be refilled leads
+//! such rounds without itself.
 
 use crate::base::{Bug, Epoch, MemberId, Members, Micros, PartitionId, ShardIndex, VecMap};
 use crate::data::context::{Context, Envelope};
@@ -51,7 +52,7 @@ const BEHIND_MS_MIN: u64 = 2_000;
 pub enum Purpose {
     /// To remove what was dead by that time.
     Collect { through: Hlc },
-    /// To bring all writes to all owners but one, which is down.
+    /// To bring all writes to all owners but one, which is down or about to erase its data.
     Repair { without: MemberId },
 }
 
@@ -197,6 +198,10 @@ impl Rounds {
             RoundStep::Promise => RoundStep::Home,
             RoundStep::Home => RoundStep::Agree,
             RoundStep::Agree if round.purpose.without().is_some() => {
+                let void = cx.view().topology.member(cx.me()).map_or(Epoch(0), |me| me.void);
+                if round.purpose.without() == Some(cx.me()) && cx.status.is_void && round.epoch >= void {
+                    cx.status.redundant_groups |= 1 << group;
+                }
                 self.led.remove(&group);
                 self.compared.1 |= 1 << group;
                 return cx.tell_control(ToControl::Compared { number: self.compared.0, group });

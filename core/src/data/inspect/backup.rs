@@ -1,7 +1,7 @@
 //! What a backup needs from the data plane: reads the copies that one shard stores, and merges the copies of a key from
 //! several members into one. It changes no data, and knows neither the network nor the files of a backup.
 
-use crate::base::{DecodeError, KeyspaceId, MemberId, Micros, PartitionId, Sabotage};
+use crate::base::{DecodeError, KeyspaceId, MemberId, PartitionId, Sabotage};
 use crate::data::client::Refusal;
 use crate::data::context::Context;
 use crate::data::store::key::{cell_key, cell_of_hint, hint_key, partition_range, place_of};
@@ -17,9 +17,6 @@ use bytes::Bytes;
 const SCAN_COUNT_MAX: u32 = 2_048;
 /// A scan ends with the record that reaches this size.
 const SCAN_BYTES_MAX: u32 = 1 << 20;
-
-/// How long after its last page the steps that a backup needs are kept.
-const STEPS_KEPT_FOR: Micros = Micros::from_secs(10);
 
 /// The records that a shard stores for one partition: its own copies, or its hints for one member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -123,9 +120,9 @@ impl BackupSource<'_> {
         cursor: Option<&[u8]>,
     ) -> Result<JournalRead, Option<Box<Page>>> {
         let cx = &mut *self.0;
-        let (read, range) = cx.store.begin_page(id, from, cursor, SCAN_COUNT_MAX)?;
-        let needed = if cursor.is_some_and(<[u8]>::is_empty) { cx.store.journal(id).applied() } else { from };
-        cx.store.pin_steps(id, needed.index, cx.now().mono + STEPS_KEPT_FOR);
+        let is_first = from == StepId::default() && cursor.is_some();
+        cx.store.pin_steps(id, if is_first { cx.store.journal(id).applied() } else { from }.index);
+        let (read, range) = cx.store.begin_page(id, from, cursor, (SCAN_COUNT_MAX, SCAN_BYTES_MAX))?;
         Ok(JournalRead { scan: cx.store.scan(range.from, range.to, range.limit, range.bytes_max), read })
     }
     /// The page of what that has read; `None` if the journal was replaced meanwhile.

@@ -19,17 +19,11 @@ use crate::base::{KeyspaceId, PartitionId};
 use crate::message::TreeSums;
 use alloc::vec::Vec;
 
-pub fn snapshot(cx: &Context) -> Snapshot {
+pub fn snapshot(cx: &Context, counters: Counters) -> Snapshot {
     let partitions =
         cx.try_view().into_iter().flat_map(|_| cx.partitions()).filter(|partition| has_trees(cx, *partition));
     let roots: Vec<_> = partitions.map(|partition| (partition, root(cx, partition))).collect();
-    Snapshot {
-        shard: cx.config().shard,
-        counters: gauged(cx),
-        engine: cx.store.stats(),
-        disk: cx.store.disk(),
-        roots,
-    }
+    Snapshot { shard: cx.config().shard, counters, engine: cx.store.stats(), disk: cx.store.disk(), roots }
 }
 
 /// One sum over all that is held of a partition; 0 for nothing.
@@ -83,6 +77,7 @@ pub fn gauged(cx: &Context) -> Counters {
         let (seconds, count) =
             ((left as i64).max(0) as u64, counters.keyspaces.entry(id.keyspace).or_default());
         count.expiring += totals.expiring;
+        count.bytes += totals.bytes;
         count.expiring_ms = count.expiring_ms.saturating_add(seconds.saturating_mul(1_000));
         counters.expiring_keys += totals.expiring;
         counters.expiring_seconds = counters.expiring_seconds.saturating_add(seconds);

@@ -46,7 +46,7 @@ pub fn time_of(cx: &Context, partition: PartitionId) -> Time {
 fn agreed_ms(cx: &Context, partition: PartitionId) -> Option<u64> {
     let owners = electorate(cx, partition);
     let mut clocks =
-        core::iter::once(cx.me()).chain(owners.members()).filter_map(|member| cx.clock_of(member));
+        core::iter::once(cx.me()).chain(owners.voting_members()).filter_map(|member| cx.clock_of(member));
     clocks.find(|time_ms| {
         owners.is_decided(|member| {
             cx.clock_of(member).is_some_and(|ms| ms.abs_diff(*time_ms) <= CLOCK_TOLERANCE_MS)

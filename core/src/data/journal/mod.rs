@@ -48,6 +48,7 @@ pub use paxos::Inherited;
 pub use upkeep::ended_range;
 
 use super::calls::{StepFacts, is_of_slot, transactions_of};
+use super::catch_up::{Progress, Standing};
 use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, RequestId, Requester};
 use super::context::{Context, Envelope, Part};
 use super::io::StepJob;
@@ -60,6 +61,7 @@ use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{BTreeSet, Epoch, MemberId, Micros, Order, PartitionId, Random};
 use crate::message::{Awaited, Decline, JournalMessage as Message, JournalPacket, JournalRequest};
 use crate::message::{KeyRange, OpId, RefusedWhy};
+use crate::ring::ClusterView;
 use crate::value::{Transaction, Version, WriteSet};
 use crate::version::{Hlc, Stamp};
 use alloc::{boxed::Box, vec::Vec};
@@ -127,7 +129,9 @@ impl Journals {
         match check_majority(cx, id.partition) {
             Err(refusal) => cx.refuse(client.id, refusal),
             Ok(()) if may_write => self.parts.submit(cx, Some((id, submission))),
-            Ok(()) if reads::can_read(cx, id) => self.add_reader(id, Reader::Client(submission)),
+            Ok(()) if !self.paxos.is_behind(id) && reads::can_read(cx, id) => {
+                self.add_reader(id, Reader::Client(submission))
+            }
             Ok(()) => {
                 let fallback = self.parts.forwarder.read(cx, id, submission);
                 self.parts.submit(cx, fallback);
@@ -238,7 +242,9 @@ impl Journals {
             Message::Request(request) => self.admit(cx, from, since, request),
             Message::Abandoned { stamp, numbers } => parts.inbox.on_abandoned(from, stamp, numbers),
             Message::Read(_) | Message::List(_) => {
-                if let Some(reader) = Reader::of_peer(cx, from, message, check_epoch(cx, id, since)) {
+                let is_behind = self.paxos.is_far_behind(cx, id);
+                let checked = if is_behind { Err(RefusedWhy::Refilling) } else { check_epoch(cx, id, since) };
+                if let Some(reader) = Reader::of_peer(cx, from, message, checked) {
                     self.add_reader(id, reader);
                 }
             }
@@ -441,12 +447,13 @@ impl Journals {
 
     // --- views and regular work ---
 
-    /// The view has changed.
-    pub fn on_view(&mut self, cx: &mut Context) {
+    /// The view has changed from `old`.
+    pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
         for id in self.journals_in_use() {
             self.paxos.on_view(cx, &mut self.parts, id);
             self.parts.batcher.revise(cx, id);
         }
+        self.paxos.notice_lag(cx, old);
         self.plan_evictions(cx);
     }
 
@@ -514,6 +521,21 @@ impl Journals {
     /// Whether all other owners but `without` have applied what this node held when `round` first asked.
     pub fn are_replicated(&mut self, cx: &mut Context, round: Envelope, without: MemberId) -> bool {
         self.paxos.are_replicated(cx, round, without)
+    }
+
+    /// Whether this node has been fetching a journal for so long that its records are of no use.
+    pub fn is_far_behind(&self, cx: &Context, id: JournalId) -> bool {
+        self.paxos.is_far_behind(cx, id)
+    }
+
+    /// Says in what this shard is behind.
+    pub fn standing(&self, cx: &Context) -> Standing {
+        self.paxos.standing(cx)
+    }
+
+    /// Returns how much it has fetched of the journals in which it lacks steps.
+    pub fn progress(&self) -> Option<Progress> {
+        self.paxos.progress()
     }
 
     /// Returns the latest expiry of a key that a step of this shard has removed, in Unix milliseconds.

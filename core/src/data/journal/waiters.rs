@@ -55,7 +55,8 @@ struct Queue {
 
 /// Asks an owner to tell of a key, unless this node sees its changes itself.
 fn watch(cx: &mut Context, (id, hash, kind): Topic) -> Option<MemberId> {
-    let owners = (!cx.owns(id.partition)).then(|| nearest(cx, electorate(cx, id.partition).members()))?;
+    let owners =
+        (!cx.owns(id.partition)).then(|| nearest(cx, electorate(cx, id.partition).voting_members()))?;
     let owner = owners.into_iter().find(|owner| is_heard(cx, *owner, id.partition))?;
     cx.send_journal(id, owner, 0, Message::Watch { hash, kind });
     Some(owner)

@@ -2,6 +2,7 @@
 //!
 //! - `handoff` delivers hints, and `catch_up` waits for those that others keep for this node.
 //! - `transfer` fetches the partitions that this node gains or has lost, and `release` deletes what it must not keep.
+//! - `meter` times those transfers, together with the journals that catch up.
 //! - `anti_entropy` compares Merkle trees with the other owners. Read repair is part of a get.
 //!
 //! Each has its own state. Only repair changes [`Context::status`], by which the other parts know what this node lacks.
@@ -9,11 +10,13 @@
 mod anti_entropy;
 mod catch_up;
 mod handoff;
+mod meter;
 mod release;
 mod transfer;
 
 pub use anti_entropy::AntiEntropy;
 
+use super::catch_up::Progress;
 use super::context::{Context, Envelope, Part};
 use super::journal::Journals;
 use super::pending::PartId;
@@ -23,6 +26,7 @@ use crate::ring::ClusterView;
 
 use catch_up::CatchUp;
 use handoff::Handoff;
+use meter::Meter;
 use transfer::Transfer;
 
 #[derive(Debug, Clone)]
@@ -31,6 +35,7 @@ pub struct Repair {
     catch_up: CatchUp,
     transfer: Transfer,
     anti_entropy: AntiEntropy,
+    meter: Meter,
 }
 
 impl Repair {
@@ -40,6 +45,7 @@ impl Repair {
             catch_up: CatchUp::default(),
             transfer: Transfer::new(),
             anti_entropy: AntiEntropy::new(),
+            meter: Meter::default(),
         }
     }
     pub fn part(&mut self, id: PartId) -> &mut dyn Part {
@@ -104,7 +110,19 @@ impl Repair {
         if !cx.status.is_void {
             self.transfer.tick(cx, journals);
         }
+        self.meter.tick(cx.now().mono, Progress::sum(journals.progress(), self.transfer.progress()));
     }
+
+    /// Returns how far the shard has come with the data that it lacks.
+    pub fn progress(&self) -> Option<Progress> {
+        self.meter.progress()
+    }
+
+    /// Whether it waits for a page of a partition.
+    pub fn is_pulling(&self) -> bool {
+        self.transfer.op_count() > 0
+    }
+
     /// Starts anti-entropy with the next peer.
     pub fn compare_next(&mut self, cx: &mut Context) {
         self.anti_entropy.on_timer(cx);

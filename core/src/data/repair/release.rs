@@ -2,10 +2,14 @@
 //!
 //! A former owner drops a partition once the topology says that nobody can still ask for it. A deletion that the disk refuses
 //! is tried again with the next tick.
+//!
+//! A node that has asked for its refill has voted until that was decided. So it erases nothing before the other
+//! owners have caught up with each other in a repair round of that epoch or a later one (`gc/rounds.rs`).
 
 use crate::base::trace::Kind;
 use crate::base::{Bug, Epoch, MemberId, Members, PartitionId};
 use crate::data::context::Context;
+use crate::data::io::ToControl;
 use crate::ring::{ClusterView, Folder, PartitionState};
 
 #[inline] // For every partition, ten times a second.
@@ -31,17 +35,35 @@ pub fn drop_if_released(cx: &mut Context, partition: PartitionId, state: &Partit
 }
 
 /// Deletes this store's data if the topology says that it is void, and the others can refill it. That is so for a node
-/// that was away for too long, one whose folder was put back, and one whose disk is damaged.
+/// that was away for too long, one whose folder was put back, and one whose disk is damaged or has no room for a copy.
 pub fn empty_if_void(cx: &mut Context) {
     let void = cx.view().topology.member(cx.me()).map_or(Epoch(0), |member| member.void);
     cx.status.is_void = void > cx.store.emptied() && !cx.has_bug(Bug::VoidDataKept);
+    cx.status.was_refilled |= cx.is_refilling();
+    if cx.status.is_void && awaits_others(cx) {
+        return cx.tell_control(ToControl::AwaitsRefill(cx.epoch()));
+    }
     if cx.status.is_void
         && (can_be_refilled(cx) || cx.has_bug(Bug::EmptiedWithoutSources))
         && cx.store.empty(void).is_ok()
     {
-        (cx.status.is_void, cx.status.heard_groups) = (false, 0);
+        (cx.status.is_void, cx.status.heard_groups, cx.status.redundant_groups) = (false, 0, 0);
         cx.partitions().for_each(|partition| on_dropped(cx, partition));
     }
+}
+
+/// Whether this node has asked for its refill, and may still hold writes that only one other member has.
+fn awaits_others(cx: &Context) -> bool {
+    let (view, topology) = (cx.view(), &*cx.view().topology);
+    // Rounds need settled partitions, and a move may wait for this very refill.
+    let is_settled = topology.partitions.iter().all(|it| it.next.is_empty() && it.releasing.is_empty())
+        && view.extension.merging.is_empty();
+    // Damaged hints cannot be delivered. Those for a member that is away would have to go to this node too.
+    let has_hints = !cx.store.is_damaged()
+        && cx.store.hints().targets().any(|target| topology.member(target).is_some_and(|it| !it.away));
+    view.extension.has_asked_for_refill(topology, view.me)
+        && is_settled
+        && (has_hints || cx.groups().any(|group| cx.status.redundant_groups & 1 << group == 0))
 }
 
 fn on_dropped(cx: &mut Context, partition: PartitionId) {

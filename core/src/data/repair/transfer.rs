@@ -5,6 +5,8 @@
 //! cells count. Further owners hold little that is new. So the new owner names the sums of its trees, and they send only the
 //! cells of branches whose sums differ. Then it takes over the votes of the same owners in the partition's journals.
 //!
+//! A move waits while the new owners are learners, and begins in full once they vote. Their journals are there by then.
+//!
 //! After `kvorum recover --keep`, or when old copies are accepted as they are, nobody knows who holds what. Each owner of such
 //! a *merging* partition merges it from all members.
 //!
@@ -14,6 +16,7 @@
 use super::release::{drop_if_released, sources};
 use crate::base::trace::Kind;
 use crate::base::{BTreeMap, Bug, Epoch, KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
+use crate::data::catch_up::Progress;
 use crate::data::context::{Context, Envelope, Origin, Part};
 use crate::data::io::ToControl;
 use crate::data::journal::{Inherited, Journals};
@@ -56,6 +59,8 @@ pub struct Transfer {
     pages: Continuations<(Envelope, HeldSums)>,
     /// Merged partitions that wait for the log, with their [`Want::began`].
     syncs: Continuations<(PartitionId, Epoch)>,
+    /// The bytes and the number of the partitions that were merged while others are still wanted.
+    finished: (u64, u64),
 }
 
 #[derive(Debug, Clone, Default)]
@@ -66,6 +71,10 @@ struct Want {
     began: Epoch,
     /// The store was lost, rather than the partition gained.
     is_refill: bool,
+    /// The new owners are learners, so no other than the old ones vote, and nothing can be taken over yet.
+    is_deferred: bool,
+    /// The size of the cells that have come.
+    pulled_bytes: u64,
     /// Owners that have been merged from.
     done: Members,
     /// The pull that is in flight.
@@ -107,10 +116,28 @@ impl Transfer {
             reads: Continuations::new(PART),
             pages: Continuations::new(PART),
             syncs: Continuations::new(PART),
+            finished: (0, 0),
         }
     }
     pub fn op_count(&self) -> usize {
         self.pulls.len()
+    }
+
+    /// Returns the bytes of the cells that it wants. A partition that is not pulled yet counts as an average one.
+    pub fn progress(&self) -> Option<Progress> {
+        let wants = || self.wanted.values().filter(|want| !want.is_deferred);
+        wants().next()?;
+        let (mut known_bytes, mut known_count) = self.finished;
+        let (mut done_bytes, mut open_count) = (known_bytes, 0);
+        for want in wants() {
+            done_bytes += want.pulled_bytes;
+            match want.done.is_empty() {
+                true => open_count += 1,
+                false => (known_bytes, known_count) = (known_bytes + want.pulled_bytes, known_count + 1),
+            }
+        }
+        let total_bytes = done_bytes.max(known_bytes + known_bytes / known_count.max(1) * open_count);
+        Some(Progress { done_bytes, total_bytes, ..Progress::default() })
     }
 
     /// Keeps what is merged of a partition, and reports it under its new `since`.
@@ -149,9 +176,16 @@ impl Transfer {
                 self.merged.remove(&partition);
                 self.forget(cx, partition);
                 if wanted.is_some() {
+                    let is_deferred = view.extension.is_learning && !is_refill && !merges;
                     self.wanted.insert(
                         partition,
-                        Want { since: state.since, began: state.since, is_refill, ..Want::default() },
+                        Want {
+                            since: state.since,
+                            began: state.since,
+                            is_refill,
+                            is_deferred,
+                            ..Want::default()
+                        },
                     );
                     // Else it holds the partition already, and takes in what only a leaving member may have.
                     if is_refill || !state.owners.contains(&me) {
@@ -175,6 +209,9 @@ impl Transfer {
                 Report::Transferred { partition, epoch }
             };
             cx.tell_control(ToControl::Report(report));
+        }
+        if self.wanted.is_empty() {
+            self.finished = (0, 0);
         }
         let (view, mut hinted) = (cx.view().clone(), None);
         // A partition may have moved from old copies while this node was down. Those find out when they hear of it.
@@ -235,10 +272,9 @@ impl Transfer {
     /// Begins as many pulls as there is room for.
     fn begin_pulls(&mut self, cx: &mut Context) {
         let mut running = self.wanted.values().filter(|want| want.pulling.is_some()).count();
-        let idle = self
-            .wanted
-            .iter()
-            .filter(|(_, want)| want.pulling.is_none() && !want.is_syncing && !want.is_inheriting);
+        let idle = self.wanted.iter().filter(|(_, want)| {
+            want.pulling.is_none() && !want.is_syncing && !want.is_inheriting && !want.is_deferred
+        });
         for partition in idle.map(|(partition, _)| *partition).collect::<Vec<_>>() {
             if running < PULLS_MAX {
                 running += usize::from(self.pull_next(cx, partition));
@@ -297,6 +333,8 @@ impl Transfer {
             return;
         }
         cx.counters.transferred_cells += cells.len() as u64;
+        self.want(partition).pulled_bytes +=
+            cells.iter().map(|it| (it.key.len() + it.cell.len()) as u64).sum::<u64>();
         cx.trace_event(
             Kind::TransferPage,
             &[u32::from(partition.0), u32::from(source.0), cells.len() as u32],
@@ -354,6 +392,7 @@ impl Transfer {
             self.wanted.get(&partition).is_some_and(|want| want.began == began && want.is_syncing);
         if is_current && let Some(want) = self.forget(cx, partition) {
             self.merged.insert(partition, (want.since, want.is_refill));
+            self.finished = (self.finished.0 + want.pulled_bytes, self.finished.1 + 1);
             cx.trace_event(Kind::TransferDone, &[u32::from(partition.0)]);
         }
     }

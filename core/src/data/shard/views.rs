@@ -2,6 +2,7 @@
 
 use super::Shard;
 use crate::base::{KeyspaceId, PartitionId};
+use crate::data::catch_up::Standing;
 use crate::data::context::IN_FLIGHT_MAX;
 use crate::data::inspect;
 #[cfg(feature = "std")]
@@ -19,12 +20,18 @@ use bytes::Bytes;
 impl Shard {
     /// A picture for status pages.
     pub fn snapshot(&self) -> Snapshot {
-        inspect::snapshot(&self.cx)
+        inspect::snapshot(&self.cx, self.gauged())
     }
     /// Its counters, with the gauges brought up to date.
     pub fn gauged(&self) -> Counters {
-        inspect::gauged(&self.cx)
+        Counters { standing: self.standing(), ..inspect::gauged(&self.cx) }
     }
+
+    /// What it still lacks.
+    pub fn standing(&self) -> Standing {
+        self.parts.standing(&self.cx)
+    }
+
     /// Sizes and counts of its engine.
     pub fn engine(&self) -> lsm::Stats {
         self.cx.store.stats()

@@ -15,9 +15,6 @@ use crate::storage::Storage;
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 
-/// A page ends with the record that reaches this size.
-const PAGE_BYTES: u32 = 256 << 10;
-
 /// A page that is being read.
 #[derive(Debug, Clone)]
 pub struct PageRead {
@@ -31,13 +28,13 @@ pub struct PageRead {
 
 impl Store {
     /// What to read for somebody who has applied `from`: steps, or with a `cursor` records. `Err`: the answer needs no read, or there is
-    /// none, because the asker is not behind.
+    /// none, because the asker is not behind. The page ends with the record that reaches `limit` or `bytes_max`.
     pub fn begin_page(
         &mut self,
         id: JournalId,
         from: StepId,
         cursor: Option<&[u8]>,
-        limit: u32,
+        (limit, bytes_max): (u32, u32),
     ) -> Result<(PageRead, PageRange), Option<Box<Page>>> {
         let applied = self.head(id).applied;
         let journal = self.journal(id);
@@ -57,7 +54,7 @@ impl Store {
             }
         };
         let read = PageRead { id, generation: journal.generation, first, summary };
-        Ok((read, PageRange { from, to, limit, bytes_max: PAGE_BYTES }))
+        Ok((read, PageRange { from, to, limit, bytes_max }))
     }
     /// The page of what was read; `None` if the journal was replaced meanwhile.
     pub fn end_page(&mut self, read: PageRead, page: ScanPage) -> Option<Page> {
@@ -117,10 +114,13 @@ impl Store {
             let next = state.last_copy.wrapping_add(1);
             state.last_copy = if next == state.copy { next.wrapping_add(1) } else { next };
         }
-        let side = state
-            .side
-            .get_or_insert_with(|| Box::new(Side { applied: first, summary, needs: last, cursor: None }));
+        let side = state.side.get_or_insert_with(|| {
+            Box::new(Side { applied: first, summary, needs: last, cursor: None, copied_bytes: 0 })
+        });
         (side.needs, side.cursor) = (last, next);
+        let bytes: usize = records.iter().map(|(key, record)| key.len() + record.len()).sum();
+        side.copied_bytes += bytes as u64;
+        self.batch.begin_bulk(records.len(), bytes + records.len() * RECORD_PREFIX_BYTES);
         self.push_changes(
             id,
             (state.last_copy, None),
@@ -166,7 +166,9 @@ impl Store {
         if !is_used {
             let (from, to) = records_range(id, state.last_copy);
             self.batch.delete_range(&from, &to);
-            return self.write_state(id, state, Purpose::Removal);
+            self.write_state(id, state, Purpose::Removal)?;
+            self.hidden_bytes += side.copied_bytes;
+            return Ok(());
         }
         let end = side.applied.index.max(state.applied.index) + 1;
         let steps = (state.applied.index + 1 - state.kept_count, end.min(journal.last_index() + 1));

@@ -38,6 +38,12 @@ impl Store {
     pub fn on_job(&mut self, done: lsm::JobDone) {
         self.db.on_job(done);
     }
+
+    /// Has the log synced although nobody waits for that.
+    pub fn request_sync(&mut self) {
+        self.is_sync_due = true;
+    }
+
     /// Once a second: has the log synced if `is_sync_due`, and lets the engine try again what has failed.
     pub fn on_sync_timer(&mut self, is_sync_due: bool) {
         self.is_sync_due = is_sync_due;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  state:  ├ promised ┼ last applied step ┼ summary ┼ copy u8 ┼ last copy u8 ┼ kept steps ┼ their bytes ┼ [copy under way] ┤
-//!  copy under way:  ├ step ┼ summary ┼ step that it needs ┼ [cursor…] ┤
+//!  copy under way:  ├ step ┼ summary ┼ step that it needs ┼ [cursor… ┼ [bytes copied]] ┤
 //!  step:   ├ ballot under which it was accepted ┼ the step… ┤
 //!  history:  ├ count ┼ last step of a ballot… ┤      written only when the ballot changes
 //!  marker:  no bytes; see `slices.rs`
@@ -15,11 +15,11 @@ use super::key::{
     JournalId, RECORD_PREFIX_BYTES, histories_range, journal_of, marker_key, records_range, state_key,
     states_range, step_key,
 };
+use super::pin::Pin;
 use super::slices::Applying;
 use super::unreadable;
 use crate::base::{
-    BTreeMap, DecodeError, KeyspaceId, Micros, PartitionId, Reader, Writer, checksum, checksum_seeded,
-    hash128,
+    BTreeMap, DecodeError, KeyspaceId, PartitionId, Reader, Writer, checksum, checksum_seeded, hash128,
 };
 use crate::lsm::{self, BlockCache, Db, ScanRange, Ticket};
 use crate::message::{Ballot, JournalHistory as History, Step, StepId, Summary};
@@ -60,6 +60,8 @@ pub struct Side {
     pub needs: StepId,
     /// The record key at which it goes on; `None` when it has all records.
     pub cursor: Option<Bytes>,
+    /// The size of the records before the cursor. Format 3 has not stored it.
+    pub copied_bytes: u64,
 }
 
 /// One journal at one owner.
@@ -85,8 +87,8 @@ pub struct Journal {
     pub(super) is_private: bool,
     /// Counts how often its records were replaced or dropped.
     pub(super) generation: u64,
-    /// A backup needs the steps above this index until that time.
-    pub(super) pinned: Option<(u64, Micros)>,
+    /// The steps that backups need.
+    pub(super) pinned: Option<Pin>,
 }
 
 impl Journal {
@@ -130,7 +132,10 @@ impl State {
             side.applied.encode(w);
             side.summary.encode(w);
             side.needs.encode(w);
-            side.cursor.iter().for_each(|cursor| w.bytes(cursor));
+            if let Some(cursor) = &side.cursor {
+                w.bytes(cursor);
+                w.varint(side.copied_bytes);
+            }
         }
     }
     fn decode(r: &mut Reader<'_>) -> Result<State, DecodeError> {
@@ -140,7 +145,9 @@ impl State {
         if r.remaining() > 0 {
             let (applied, summary, needs) = (StepId::decode(r)?, Summary::decode(r)?, StepId::decode(r)?);
             let cursor = if r.remaining() > 0 { Some(r.owned()?) } else { None };
-            side = Some(Box::new(Side { applied, summary, needs, cursor }));
+            let whole_bytes = if cursor.is_none() { summary.totals.bytes } else { 0 };
+            let copied_bytes = if r.remaining() > 0 { r.varint()? } else { whole_bytes };
+            side = Some(Box::new(Side { applied, summary, needs, cursor, copied_bytes }));
         }
         Ok(State {
             promised,

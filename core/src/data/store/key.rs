@@ -128,6 +128,8 @@ pub enum SystemKey {
     HiddenBytes,
     /// How many of control's slots have files of their own (`kept.rs`).
     KeptInFiles,
+    /// Present while a backup reads journals (`pin.rs`).
+    Pinned,
     /// One of control's slots, before it has.
     Kept(u8),
     /// How far a group of partitions is repaired.
@@ -141,6 +143,7 @@ pub fn system_key(what: SystemKey) -> [u8; 2] {
         SystemKey::TrustedTime => [SYSTEM, 8],
         SystemKey::Checkpoint => [SYSTEM, 9],
         SystemKey::HiddenBytes => [SYSTEM, 10],
+        SystemKey::Pinned => [SYSTEM, 11],
         SystemKey::KeptInFiles => [SYSTEM, 2],
         SystemKey::Kept(slot) => [SYSTEM, 16 + slot],
         SystemKey::Repaired(group) => [SYSTEM, 128 + group],

@@ -21,6 +21,7 @@ mod stored;
 
 mod durable;
 mod page;
+mod pin;
 mod prefetch;
 mod reads;
 
@@ -137,6 +138,8 @@ pub struct Store {
     last: Ticket,
     /// The last one that [`Store::report_written`] has reported.
     reported: Ticket,
+    /// A read has met damage.
+    is_damaged: bool,
     /// The log is to be synced whether somebody waits or not.
     is_sync_due: bool,
     reads: Reads,
@@ -186,6 +189,7 @@ impl Store {
                 .map(Bytes::copy_from_slice);
         }
         let in_files = read(&system_key(SystemKey::KeptInFiles))?.and_then(|bytes| bytes.first().copied());
+        let is_pinned = read(&system_key(SystemKey::Pinned))?.is_some();
         let repaired = Repaired::read(&mut read)?;
         let kept = KeptFiles::read(storage, kept, in_files.unwrap_or(0))?;
         let mut store = Store {
@@ -212,6 +216,7 @@ impl Store {
             newest_read: Hlc(0),
             last: Ticket(0),
             reported: Ticket(0),
+            is_damaged: false,
             is_sync_due: false,
             reads: Reads::new(hash_seed),
             scans: Scans::default(),
@@ -224,6 +229,9 @@ impl Store {
             store.make_trees(storage, cache, cells_at_open)?;
         }
         store.count_hints(storage, cache)?;
+        if is_pinned {
+            store.restore_pins();
+        }
         Ok((store, recovery))
     }
     /// Puts the first cells into their trees; the rest comes behind running traffic. What cannot be read is refused by name.
@@ -370,6 +378,12 @@ impl Store {
     pub fn actors(&mut self) -> &mut Actors {
         &mut self.actors
     }
+
+    /// Whether a read has met damage since the store was opened or emptied.
+    pub fn is_damaged(&self) -> bool {
+        self.is_damaged
+    }
+
     pub fn emptied(&self) -> Epoch {
         self.emptied
     }
@@ -573,6 +587,7 @@ impl Store {
         self.batch.put(&system_key(SystemKey::Emptied), &epoch.0.to_le_bytes(), false);
         self.write(|| Purpose::Removal)?;
         (self.trees, self.rebuild, self.hints) = Default::default();
+        (self.hidden_bytes, self.is_damaged) = (self.db.stored_bytes(), false);
         self.checkpoints.on_removed();
         self.forget_journals(None);
         (self.repaired, self.emptied, self.trusted_kept) = (repaired, epoch, None);

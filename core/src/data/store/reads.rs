@@ -136,6 +136,7 @@ impl Store {
     pub fn on_unreadable(&mut self, out: &mut Outbox, error: lsm::Error) -> Unreadable {
         if matches!(error, lsm::Error::Corruption { .. }) {
             self.checkpoints.give_up();
+            self.is_damaged = true;
         }
         out.push(Output::Unreadable { engine_key: None, error });
         Unreadable

@@ -2,6 +2,7 @@
 //!
 //! The engine decides which writes fit (`lsm/reserve.rs`).
 
+use super::journal::Journal;
 use super::{RECORD_OVERHEAD_BYTES, Record, Store, group_of};
 use crate::base::{Micros, PartitionId};
 use crate::data::io::{DiskReport, Outbox, Work};
@@ -132,6 +133,19 @@ impl Store {
             self.compact();
         }
     }
+
+    /// Estimates what so many bytes of a journal's records take on the disk, by how the present ones compress.
+    pub fn on_disk(&self, bytes: u64) -> u64 {
+        let raw_bytes = self.journals().iter().map(|(_, Journal { state, .. })| {
+            state.summary.totals.bytes
+                + state.kept_bytes
+                + state.side.as_ref().map_or(0, |it| it.copied_bytes)
+        });
+        let stored_bytes = self.db.stored_bytes() + self.stats().memtable_bytes;
+        let percent = stored_bytes.saturating_mul(100).checked_div(raw_bytes.sum()).unwrap_or(100);
+        bytes.saturating_mul(percent.clamp(1, 100)) / 100
+    }
+
     /// Compacts all levels.
     pub fn compact(&mut self) {
         self.hidden_bytes = 0;

@@ -4,6 +4,8 @@
 use super::deletions::Deletions;
 use super::journal::{ByJournal, Journal, State};
 use super::key::{JournalId, history_key, marker_key, push_record_key, records_range, state_key, step_key};
+use super::key::{SystemKey, system_key};
+use super::pin::Pin;
 use super::{Store, Until};
 use crate::base::{Bug, Micros, Order, PartitionId, Writer};
 use crate::data::io::DiskReport;
@@ -29,6 +31,8 @@ pub struct Journals {
     /// Stands for each journal of which nothing is held.
     blank: Journal,
     pub(super) accepted_bytes: u64,
+    /// The engine has [`SystemKey::Pinned`].
+    is_pin_stored: bool,
     /// The last [`Journal::generation`] given.
     pub(super) generation: u64,
     /// Derived: engine keys at which scans have found no elements.
@@ -179,7 +183,7 @@ impl Store {
         purpose: Purpose,
     ) -> Result<(), lsm::Error> {
         let (journal, index) = (self.journal(id), step.id.index);
-        let truncate_to = journal.pinned.map_or(truncate_to, |(needed, _)| truncate_to.min(needed));
+        let truncate_to = journal.pinned.map_or(truncate_to, |pin| pin.limit(truncate_to));
         let (mut state, held) =
             (journal.state.clone(), journal.accepted.get(&index).map(|(_, held)| held.id));
         let was_sliced = journal.applying.is_some();
@@ -257,31 +261,55 @@ impl Store {
     /// Deletes the kept steps up to `truncate_to`, unless a backup needs them.
     pub fn drop_steps(&mut self, id: JournalId, truncate_to: u64) {
         let journal = self.journal(id);
-        let truncate_to = journal.pinned.map_or(truncate_to, |(needed, _)| truncate_to.min(needed));
+        let truncate_to = journal.pinned.map_or(truncate_to, |pin| pin.limit(truncate_to));
         let (mut state, count) = (journal.state.clone(), journal.state.kept_count);
         let freed_bytes = self.push_dropped(id, &mut state, truncate_to);
         if state.kept_count < count && self.write_state(id, state, Purpose::Removal).is_ok() {
             self.hidden_bytes += freed_bytes;
         }
     }
-    /// Keeps the steps above `index` until that time, for a backup. Of two backups the one that is further behind counts.
+
+    /// Keeps the steps above `index` for a backup.
     #[cfg(feature = "std")]
-    pub fn pin_steps(&mut self, id: JournalId, index: u64, until: Micros) {
-        if self.journals.all.get(id).is_some() {
-            let pinned = &mut self.journals.all.get_mut(id).pinned;
-            *pinned = Some((pinned.map_or(index, |(known, _)| known.min(index)), until));
+    pub fn pin_steps(&mut self, id: JournalId, index: u64) {
+        if self.journals.all.get(id).is_none() {
+            return;
+        }
+        self.journals.all.get_mut(id).pinned.get_or_insert(Pin::new(index)).renew(index);
+        if !self.journals.is_pin_stored {
+            self.batch.put(&system_key(SystemKey::Pinned), &[1], false);
+            self.journals.is_pin_stored = self.write(|| Purpose::Removal).is_ok();
+        }
+    }
+
+    /// A backup was reading when the node stopped. All steps stay until it has had time to ask again.
+    pub(super) fn restore_pins(&mut self) {
+        self.journals.is_pin_stored = true;
+        for id in self.journals.all.ids(&|_, _| true) {
+            let journal = self.journals.all.get_mut(id);
+            journal.pinned = Some(Pin::new(journal.applied().index - journal.state.kept_count));
+        }
+    }
+
+    fn tend_pins(&mut self, now: Micros) {
+        let pinned = self.journals.all.ids(&|_, journal| journal.pinned.is_some());
+        if pinned.is_empty() && self.journals.is_pin_stored {
+            self.batch.delete(&system_key(SystemKey::Pinned));
+            self.journals.is_pin_stored = self.write(|| Purpose::Removal).is_err();
+        }
+        for id in pinned {
+            let pin = &mut self.journals.all.get_mut(id).pinned;
+            *pin = pin.and_then(|pin| pin.at(now));
         }
     }
 
     /// Regular work: it ends pins, and holds the kept steps to their limit. Beyond that the journals that keep
     /// most lose their older half, so a busy one does not cost an idle one its steps.
     pub fn tend_steps(&mut self, now: Micros, kept_bytes_min: u64) {
+        self.tend_pins(now);
         let (all, (bytes_max, is_for_space)) = (&self.journals.all, self.kept_bytes_max(kept_bytes_min));
         let mut kept: Vec<(u64, JournalId)> = all.iter().map(|(id, it)| (it.state.kept_bytes, id)).collect();
         let mut excess = kept.iter().map(|(bytes, _)| bytes).sum::<u64>().saturating_sub(bytes_max);
-        for id in all.ids(&|_, journal| journal.pinned.is_some_and(|(_, until)| until <= now)) {
-            self.journals.all.get_mut(id).pinned = None;
-        }
         kept.retain(|(bytes, _)| excess > 0 && *bytes > 0);
         let wants_compaction = excess > 0 && is_for_space;
         kept.order();
@@ -292,7 +320,7 @@ impl Store {
         {
             let journal = self.journals.all.get_mut(id);
             let truncate_to = journal.applied().index - journal.state.kept_count / 2;
-            journal.pinned.iter_mut().for_each(|(needed, _)| *needed = truncate_to.max(*needed));
+            journal.pinned.iter_mut().for_each(|pin| pin.release(truncate_to));
             self.drop_steps(id, truncate_to);
             excess = excess.saturating_sub(bytes / 2);
             if excess == 0 {

@@ -16,6 +16,8 @@ use bytes::Bytes;
 const WHOLE_COUNT_MAX: usize = 4;
 /// Most chunks that are not acknowledged.
 pub const WINDOW_COUNT: usize = 16;
+/// A page of up to so many chunks goes at once. Its receiver has chosen a size that the link passes quickly.
+const PAGE_COUNT_MAX: usize = 80;
 /// The largest message: a step with its answers, or a request with its scripts.
 const MESSAGE_BYTES_MAX: usize = REQUEST_BYTES_MAX as usize + ANSWER_BYTES_MAX as usize;
 /// Beyond these limits of one queue, a message is dropped as if the network had lost it.
@@ -84,10 +86,25 @@ impl Outgoing {
         let has_room = self.queued_bytes < QUEUED_BYTES_MAX && self.queue.len() < QUEUED_COUNT_MAX;
         if has_room {
             self.queued_bytes += weight;
-            self.journals.insert(JournalId { partition, keyspace: packet.keyspace });
+            // No later message depends on a page, so votes pass it.
+            if !matches!(packet.message, Message::Page(..)) {
+                self.journals.insert(JournalId { partition, keyspace: packet.keyspace });
+            }
             self.queue.push_back((partition, packet, weight));
         }
         has_room
+    }
+
+    /// Drops the proposals and commits of a journal that have not begun to go.
+    pub fn drop_steps(&mut self, id: JournalId) {
+        let mut is_begun = self.transfer.is_some();
+        self.queue.retain(|(partition, packet, weight)| {
+            let is_step = (*partition, packet.keyspace) == (id.partition, id.keyspace)
+                && matches!(packet.message, Message::Accept { .. } | Message::Commit { .. });
+            let stays = core::mem::take(&mut is_begun) || !is_step;
+            self.queued_bytes -= if stays { 0 } else { *weight };
+            stays
+        });
     }
 
     /// Takes what can be sent next. If that begins a transfer, the transfer gets the `name`.
@@ -102,7 +119,12 @@ impl Outgoing {
                 self.transfer.get_or_insert_with(new);
             let (offset, total) = (*sent, head.len() + tail.len());
             if *acked < total {
-                if offset >= total.min(*acked + WINDOW_COUNT * chunk_bytes) {
+                let is_page = matches!(packet.message, Message::Page(..));
+                let window = match is_page && total <= PAGE_COUNT_MAX * chunk_bytes {
+                    true => total,
+                    false => WINDOW_COUNT * chunk_bytes,
+                };
+                if offset >= total.min(*acked + window) {
                     return Next::Wait;
                 }
                 let (part, from) =
@@ -187,7 +209,7 @@ impl Incoming {
             *self = Incoming { name, bytes: Vec::with_capacity(total), ..Incoming::default() };
         }
         self.heard_at = now;
-        if offset == self.through || (offset > self.through && self.early.len() < WINDOW_COUNT) {
+        if offset == self.through || (offset > self.through && self.early.len() < PAGE_COUNT_MAX) {
             self.early.insert(offset, chunk);
         }
         while let Some(chunk) = self.early.remove(&self.through) {

@@ -167,7 +167,7 @@ impl Transport {
 
     /// Whether the view says that nothing reaches a member. A busy member misses probes too, so a report that
     /// it is down says nothing new.
-    fn is_gone(&self, member: MemberId, partition: PartitionId) -> bool {
+    pub fn is_gone(&self, member: MemberId, partition: PartitionId) -> bool {
         (self.view().liveness_of(member) == Liveness::Down && !self.is_busy(member, partition))
             || self.view().unreachable.contains(&member)
     }
@@ -261,7 +261,11 @@ impl Transport {
         if is_own || !(is_large || outgoing.holds(id)) {
             return Some(packet);
         }
-        if outgoing.push(partition, packet, weight) {
+        // A peer that returns fetches the steps that it has missed. In the queue they would hold up all else.
+        if matches!(packet.message, Message::Accept { .. }) && self.is_silent(to, partition) {
+            self.link_mut(lane).outgoing.drop_steps(id);
+        }
+        if self.link_mut(lane).outgoing.push(partition, packet, weight) {
             self.send_chunks(lane, ops);
         }
         None

@@ -3,7 +3,10 @@
 use super::chunks::WINDOW_COUNT;
 use super::*;
 use crate::data::timing::{DEGRADED_GRACE, INCOMING_CHUNKS_KEPT_FOR};
+use crate::message::{Step, StepId, StepParts};
 use crate::ring::{View, fixture};
+use crate::value::WriteSet;
+use crate::version::{Actor, Hlc};
 use bytes::Bytes;
 
 const CHUNK_BYTES: usize = 256;
@@ -261,4 +264,21 @@ fn chunks_that_do_not_fit_their_message_are_ignored() {
         assert_eq!(b.receive(alloc::vec![(JOURNAL.partition, a.transport.packet(JOURNAL, 7, chunk))]), []);
         assert_eq!(b.sent(), []);
     }
+}
+
+#[test]
+fn a_peer_that_was_silent_gets_only_the_first_and_the_last_of_the_steps_that_waited() {
+    let [mut a, mut b] = ends();
+    let accept = |index| {
+        let answers = alloc::vec![(Actor(0), Hlc(0), Bytes::from(alloc::vec![7; 8 * CHUNK_BYTES]))];
+        let parts = StepParts { id: StepId { index, ..StepId::default() }, answers, ..StepParts::default() };
+        let step = Step::new(parts, &WriteSet::default());
+        Message::Accept { ballot: step.id.name, step, is_recovered: false, truncate_to: 0 }
+    };
+    let mut packets = a.send(JOURNAL, 1, accept(1));
+    packets.extend(a.send(JOURNAL, 2, accept(2)));
+    a.run(400, &[]);
+    assert!(a.finds_peer_silent());
+    packets.extend([3, 4].into_iter().flat_map(|index| a.send(JOURNAL, index, accept(index))));
+    assert_eq!(deliver(&mut a, &mut b, packets), [accept(1), accept(4)]);
 }

@@ -23,7 +23,9 @@ impl JournalPacket {
     }
     /// The same bytes in two parts. The second one is the step or the answers that it carries, which are not copied.
     pub fn to_parts(&self) -> [Bytes; 2] {
-        let mut head = Vec::new();
+        // A page has no tail. Growing by doubling would copy it twice.
+        let page_bytes = if let Message::Page(page, _) = &self.message { page.weight() } else { 0 };
+        let mut head = Vec::with_capacity(page_bytes + page_bytes / 16);
         let tail = self.encode_head(&mut Writer(&mut head)).cloned();
         [head.into(), tail.unwrap_or_default()]
     }
@@ -182,8 +184,11 @@ impl Message {
                     }
                 }
             }
-            Message::Fetch { from, cursor, bytes_max } => {
-                numbers(w, 15, &[*bytes_max]);
+            Message::Fetch { from, cursor, bytes_max, page_bytes } => {
+                match page_bytes {
+                    None => numbers(w, 15, &[*bytes_max]),
+                    Some(bytes) => numbers(w, 31, &[u64::from(*bytes), *bytes_max]),
+                }
                 from.encode(w);
                 write_cursor(w, cursor);
             }
@@ -334,9 +339,12 @@ impl Message {
                 }
                 Message::ReadIndexReply(heads)
             }
-            15 => {
-                Message::Fetch { bytes_max: r.varint()?, from: StepId::decode(r)?, cursor: read_cursor(r)? }
-            }
+            tag @ (15 | 31) => Message::Fetch {
+                page_bytes: if tag == 31 { Some(r.varint_u32()?) } else { None },
+                bytes_max: r.varint()?,
+                from: StepId::decode(r)?,
+                cursor: read_cursor(r)?,
+            },
             16 => {
                 let history = History::decode(r)?;
                 Message::Page(Box::new(Page::decode(r)?), history)

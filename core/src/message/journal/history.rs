@@ -59,9 +59,15 @@ impl History {
         match self.0.first().filter(|_| step.name.round > 0) {
             None => false,
             Some(first) if step.name < first.name => step.index >= first.index,
-            Some(_) => !self.0.iter().any(|last| last.name == step.name && last.index >= step.index),
+            Some(_) => !self.has(step),
         }
     }
+
+    /// Whether a step is surely one of this history.
+    pub fn has(&self, step: StepId) -> bool {
+        self.0.iter().any(|last| last.name == step.name && last.index >= step.index)
+    }
+
     /// Whether neither of two histories continues the other.
     pub fn is_forked_from(&self, other: &History) -> bool {
         self.lacks(other.last()) && other.lacks(self.last())

@@ -100,8 +100,9 @@ fn samples() -> Vec<DataMessage> {
             since: Epoch(7)
         }]),
         Message::ReadIndexReply(alloc::vec![(300, Ok(head)), (2, Err(RefusedWhy::NotOwner))]),
-        Message::Fetch { from: id, cursor: Some(text("")), bytes_max: u64::MAX },
-        Message::Fetch { from: id, cursor: None, bytes_max: 0 },
+        Message::Fetch { from: id, cursor: Some(text("")), bytes_max: u64::MAX, page_bytes: None },
+        Message::Fetch { from: id, cursor: None, bytes_max: 0, page_bytes: None },
+        Message::Fetch { from: id, cursor: None, bytes_max: 1, page_bytes: Some(1 << 20) },
         Message::Page(Box::new(Page::Steps(vec![step])), History::default()),
         Message::Page(Box::new(Page::Gone), History::default().through(id)),
         Message::Page(

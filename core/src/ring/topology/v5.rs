@@ -55,4 +55,15 @@ mod tests {
         assert_eq!(Topology::decode(&mut Reader::new(&bytes)).as_ref(), Ok(&topology));
         assert_eq!(Topology::decode_extended(&mut Reader::new(&bytes)), Ok((topology, extension)));
     }
+
+    #[test]
+    fn the_flag_of_learners_follows_the_whole_settings() {
+        let topology = (*fixture::view(3, 3).topology).clone();
+        let (extension, mut bytes) =
+            (Extension { protocol: 6, is_learning: true, ..Extension::default() }, Vec::new());
+        topology.encode_extended(&extension, &mut bytes);
+        // Standalone, events, the count of limits, the keyspaces that evict at random, learning.
+        assert!(bytes.ends_with(&[0, 0, 0, 0, 0, 0, 1]));
+        assert_eq!(Topology::decode_extended(&mut Reader::new(&bytes)), Ok((topology, extension)));
+    }
 }

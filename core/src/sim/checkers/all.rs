@@ -67,6 +67,7 @@ impl Checkers {
     /// The world is about to carry out a line, which a guest may have added.
     pub fn on_line(&mut self, action: &Action) {
         self.expects_alarms |= may_cause_alarm(action);
+        self.progress.iter_mut().for_each(|progress| progress.on_line(action));
     }
 
     pub fn on_sent(
@@ -118,7 +119,9 @@ impl Checkers {
             let state = node.view()?.partition(partition)?;
             let numbers = |ids: &[MemberId]| ids.iter().map(|id| u32::from(id.0)).collect();
             let is_majority = cluster.options.mode == Mode::Strong;
-            Some(Needed { r, w, is_majority, owners: numbers(&state.owners), next: numbers(&state.next) })
+            // No quorum of a journal counts on learners.
+            let next = if is_majority && node.view()?.extension.is_learning { &[] } else { &state.next[..] };
+            Some(Needed { r, w, is_majority, owners: numbers(&state.owners), next: numbers(next) })
         };
         let mut gone = Vec::new();
         for record in records(words) {

@@ -62,6 +62,7 @@ checks! {
     Settled, C12, "operations beside a join that cannot finish";
     Invariants, Invariant, "checks of a node's own structures";
     Progress, Progress, "requests under lasting faults";
+    Readiness, Progress, "waits for nodes that have to become ready";
     FalseAlarms, Told, "turns of nodes that must not be accused";
     Told, Told, "turns of nodes that a witness has spoken to";
     Kept, Kept, "keys that had to survive or stay deleted";

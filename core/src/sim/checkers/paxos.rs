@@ -10,7 +10,7 @@
 //! 4. Once a majority has accepted a step, no later ballot proposes another one for its index.
 //! 5. No node calls a step decided, applies it or builds on it before a majority has accepted it.
 //!
-//! While a partition moves, a majority is one of its owners and one of its next owners. A sole owner decides
+//! While a partition moves, a majority is one of its owners and one of its next owners, unless those are learners. A sole owner decides
 //! without messages, so its steps are not judged.
 //!
 //! Source: Lamport, "Paxos Made Simple", §2.2 (P1a, P2b, P2c).
@@ -80,6 +80,8 @@ struct Acceptor {
 #[derive(Debug)]
 struct Electorate {
     sets: [Vec<MemberId>; 2],
+    /// The second set has no say yet.
+    is_learning: bool,
     /// These members have lost their data, so their votes do not count.
     refilling: Vec<MemberId>,
 }
@@ -282,7 +284,8 @@ impl Electorate {
         let state = view.partition(partition).filter(|state| state.since == since)?;
         let refilling =
             view.topology.members.iter().filter(|member| member.refilling).map(|member| member.id);
-        Some(Electorate { sets: [state.owners.clone(), state.next.clone()], refilling: refilling.collect() })
+        let sets = [state.owners.clone(), state.next.clone()];
+        Some(Electorate { sets, is_learning: view.extension.is_learning, refilling: refilling.collect() })
     }
 
     fn is_sole_owner(&self) -> bool {
@@ -291,7 +294,8 @@ impl Electorate {
 
     fn is_majority(&self, agrees: &dyn Fn(&MemberId) -> bool) -> bool {
         let counts = |member: &&MemberId| agrees(member) && !self.refilling.contains(member);
-        self.sets.iter().all(|set| set.is_empty() || 2 * set.iter().filter(counts).count() > set.len())
+        let sets = &self.sets[..if self.is_learning { 1 } else { 2 }];
+        sets.iter().all(|set| set.is_empty() || 2 * set.iter().filter(counts).count() > set.len())
     }
 }
 
@@ -321,7 +325,8 @@ mod tests {
     }
 
     fn propose_to(journal: &mut Journal, owners: [u16; 3], round: u64, step: StepId) -> Verdict {
-        let voters = Some(Electorate { sets: [owners.map(MemberId).into(), vec![]], refilling: vec![] });
+        let sets = [owners.map(MemberId).into(), vec![]];
+        let voters = Some(Electorate { sets, is_learning: false, refilling: vec![] });
         journal.on_proposal(Proposal {
             ballot: ballot(round),
             step,

@@ -3,11 +3,14 @@
 //! A node is *sound* if it runs and its disk does not hang. A request *has a majority* if its node is sound, and can talk both ways with
 //! a sound owner that can talk both ways with a majority of sound owners. For a request that adds data those owners need room, too.
 //!
+//! A script that awaits readiness stops only nodes that the cluster can do without, so there every such request has to succeed.
+//!
 //! Two more promises are judged here. A request without a majority of sound owners is refused in about its request time. And while
 //! one node crashes and nothing else fails, no change through another node loses its answer.
 
 use crate::base::{BTreeMap, Micros};
 use crate::data::{Op, Refusal, Reply, Request, RequestId};
+use crate::node::Node;
 use crate::sim::cluster::Cluster;
 use crate::sim::script::{Action, DiskMood, NodeIndex, Script, Strain};
 use crate::value::Command;
@@ -33,6 +36,8 @@ pub struct Progress {
     window: Option<(Micros, Micros)>,
     /// The only faults are crashes of one node.
     keeps_answers: bool,
+    /// No request may fail.
+    is_strict: bool,
     requests: BTreeMap<RequestId, Judged>,
 }
 
@@ -77,7 +82,7 @@ impl Progress {
             Action::Strain(strain) => !strain.is_fault(),
             action => matches!(action, Action::Start(_) | Action::Load(_) | Action::Heal),
         });
-        Some(Progress { keeps_answers, ..Progress::default() })
+        Some(Progress { keeps_answers, is_strict: script.awaits(), ..Progress::default() })
     }
 
     /// Requests are judged from now on.
@@ -92,6 +97,10 @@ impl Progress {
         let is_sound =
             |node| host(node).node.is_some() && !host(node).is_paused && !host(node).strains.hangs();
         let is_asked = is_sound(node) && host(node).strains.started_at + START_TAKES <= cluster.now;
+        // Nothing is promised to the clients of a node that crawls, or whose link is busy with its own copy.
+        let crawls = || cluster.done().any(|action| matches!(action, Action::Slow(slow, _) if *slow == node));
+        let is_asked =
+            is_asked && !(self.is_strict && (!cluster.node(node).is_some_and(Node::is_ready) || crawls()));
         let Some(key) = request.op.key().filter(|_| is_asked && !matches!(request.op, Op::Wait(_))) else {
             return;
         };
@@ -121,6 +130,13 @@ impl Progress {
         if let Some(request) = self.requests.get_mut(&id) {
             request.ended =
                 Some((now, if let Reply::Refused(why) = reply { Some(why.clone()) } else { None }));
+        }
+    }
+
+    /// A learner that begins to stand still or to crawl keeps its own clients waiting.
+    pub fn on_line(&mut self, action: &Action) {
+        if let (true, Action::Pause(node) | Action::Slow(node, _)) = (self.is_strict, action) {
+            self.on_crash(*node);
         }
     }
 
@@ -155,7 +171,7 @@ impl Progress {
             }
         }
         match first {
-            Some(first) if (count - failed) * 100 < count * SHARE_MIN => Err(format!(
+            Some(first) if self.is_strict || (count - failed) * 100 < count * SHARE_MIN => Err(format!(
                 "{failed} of {count} requests with a majority did not succeed within {} ms; first {}",
                 patience.as_millis(),
                 first.story()
@@ -210,6 +226,13 @@ mod tests {
             assert_eq!(verdict(history(100, 5, odd.clone())), "");
             assert!(verdict(history(100, 6, odd)).starts_with("6 of 100 requests"));
         }
+    }
+
+    #[test]
+    fn none_may_fail_if_the_script_awaits_readiness() {
+        assert!(
+            verdict(Progress { is_strict: true, ..history(100, 1, None) }).starts_with("1 of 100 requests")
+        );
     }
 
     #[test]

@@ -45,6 +45,7 @@ impl Filling {
             }
         };
         for disk in disks {
+            disk.faults_mut().capacity_bytes.iter_mut().for_each(|bytes| *bytes = DISK_BYTES);
             disk.faults_mut().is_full = free_bytes.is_none();
             disk.leave_free(free_bytes.unwrap_or(DISK_BYTES));
         }

@@ -13,6 +13,7 @@ use crate::message::Protocols;
 use crate::node::{Input, Node};
 use crate::ring::ClusterView;
 use crate::sim::options::Options;
+use crate::sim::options::{FaultLevels, Level};
 use crate::sim::script::{DiskMood, NodeIndex};
 use crate::storage::{CrashStyle, FileId, FileKind, MemoryDisk, Storage};
 use crate::value::Interpreter;
@@ -427,8 +428,11 @@ fn catch_up_limits(options: &Options) -> CatchUpLimits {
     }
     let mut pick = |sizes: [u64; 3]| sizes[random.below(3) as usize];
     let page_bytes_min = pick([256, 2 << 10, server.page_bytes_min.into()]) as u32;
+    // Such a run checks that an owner with a low disk goes on voting for deletions. It does up to this limit.
+    let has_only_low_disks = options.faults == FaultLevels { full_disks: Level::Low, ..FaultLevels::NONE };
+    let accepted_bytes = pick([600, 16 << 10, server.accepted_bytes_max]);
     CatchUpLimits {
-        accepted_bytes_max: pick([600, 16 << 10, server.accepted_bytes_max]),
+        accepted_bytes_max: if has_only_low_disks { server.accepted_bytes_max } else { accepted_bytes },
         kept_bytes_min: pick([0, 8 << 10, 64 << 20]),
         trailing_bytes: pick([64, 1 << 10, server.trailing_bytes]),
         page_bytes_min,

@@ -177,6 +177,7 @@ impl Cluster {
             disk,
             stamps_ahead_seconds,
             unconfirmed_seconds,
+            standing: node.standing(),
             ..Facts::default()
         };
         problems(host.now(self.now), node.view().map(|view| &**view), &facts)

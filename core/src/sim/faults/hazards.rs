@@ -4,6 +4,7 @@
 //! Each script is the seed's usual one, with such faults added.
 
 use super::joins::JOIN_KIND_COUNT;
+use super::large::LARGE_SCENE_COUNT;
 use super::nemesis::{FAULTS_AT, LOAD_AT, usual_script};
 use super::slow::SCENE_COUNT;
 use crate::base::{Bug, Micros, Random};
@@ -37,6 +38,8 @@ pub(crate) enum Hazard {
     Caches,
     /// Connections that pipeline. `pipelines.rs` draws these runs.
     Pipelines,
+    /// Copies that take long. `large.rs` draws these runs.
+    Large,
 }
 
 impl Hazard {
@@ -75,6 +78,8 @@ impl Hazard {
             Bug::LatestExpiryEvicted | Bug::OverwriteKeepsFieldExpiry | Bug::FeedSkipsGap => {
                 (Hazard::Caches, 1, 0)
             }
+            Bug::ReadyWhileBehind => (Hazard::Large, LARGE_SCENE_COUNT, 0),
+            Bug::JoinerVotesAtOnce => (Hazard::Large, LARGE_SCENE_COUNT, 3),
             _ => return None,
         })
     }
@@ -99,6 +104,7 @@ impl Hazard {
             Hazard::Caches => super::caches::options(seed),
             Hazard::Pipelines => super::pipelines::options(seed),
             Hazard::Slow => super::slow::options(seed),
+            Hazard::Large => super::large::options(seed),
             Hazard::Clocks if has_wrong_start(seed) => Options { collect_after, ..options.calmer() },
             Hazard::Clocks if seed.is_multiple_of(4) || seed % 16 == 13 => {
                 let faults = FaultLevels { kills: options.faults.kills, ..FaultLevels::NONE };
@@ -157,6 +163,7 @@ impl Hazard {
             Hazard::Caches => return super::caches::script(options),
             Hazard::Pipelines => return super::pipelines::script(options),
             Hazard::Slow => return super::slow::script(options),
+            Hazard::Large => return super::large::script(options),
         }
         draft.script.sort();
         draft.script

@@ -14,6 +14,7 @@ mod bug_scenes;
 mod caches;
 mod folders;
 mod joins;
+mod large;
 mod slow;
 
 pub(super) use nemesis::starts;

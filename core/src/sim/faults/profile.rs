@@ -117,6 +117,11 @@ impl Profile {
             "connections that pipeline commands, transactions and flushes",
             Hazard::Pipelines,
         ),
+        Profile::with(
+            "large",
+            "restarts, joins and refills while copies of a journal take long",
+            Hazard::Large,
+        ),
     ];
 
     const fn of(
@@ -148,6 +153,7 @@ impl Profile {
             Source::Hazard(Hazard::Away) => &[LostWrites, Order],
             Source::Hazard(Hazard::OldFolders | Hazard::LostDisks) => &[Salvage, Order],
             Source::Hazard(Hazard::Slow) => &[Progress],
+            Source::Hazard(Hazard::Large) => &[Progress, Readiness],
             Source::Hazard(Hazard::Pipelines) => &[Pipelines],
             Source::Hazard(Hazard::Folders) => &[Told, Kept, Exit],
             Source::Hazard(Hazard::Caches) => &[Cache, Feed],
@@ -164,11 +170,11 @@ impl Profile {
     /// Says why its runs cannot have so many nodes, if they cannot.
     pub fn check_size(&self, nodes: u8) -> Result<(), String> {
         let count_min = match self.source {
-            Source::Hazard(Hazard::Folders) => {
-                return Err(
-                    "the profile folders adds and removes its nodes itself, so their number cannot be chosen"
-                        .into(),
-                );
+            Source::Hazard(Hazard::Folders | Hazard::Large) => {
+                return Err(format!(
+                    "the profile {} adds and removes its nodes itself, so their number cannot be chosen",
+                    self.name
+                ));
             }
             // Three owners, and two nodes that only ask.
             Source::Hazard(Hazard::Slow) => 5,

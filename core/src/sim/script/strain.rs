@@ -58,6 +58,12 @@ pub enum Strain {
     Clients(Habit),
     /// From its next start on, a node runs a build whose newest peer protocol is this one.
     Protocol(NodeIndex, u16),
+    /// The steady clients write so many keys that do not compress, always the same ones.
+    Fill(u32),
+    /// A node's disk has so many bytes.
+    Size(NodeIndex, u32),
+    /// The rest of the script waits until a node is ready, or until all that run are, and hear each other.
+    Await(Option<NodeIndex>),
 }
 
 /// A way of clients that random draws would seldom give.
@@ -112,6 +118,10 @@ impl Strain {
             {
                 Strain::Protocol(parse_node(node)?, number)
             }
+            ("fill", [count]) => Strain::Fill(parse_bounded(count, COUNT_MAX)?),
+            ("size", [node, bytes]) => Strain::Size(parse_node(node)?, parse_bounded(bytes, u32::MAX)?),
+            ("await", ["all"]) => Strain::Await(None),
+            ("await", [node]) => Strain::Await(Some(parse_node(node)?)),
             ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,
             ("pipelines", []) => Strain::Pipelines,
@@ -124,6 +134,7 @@ impl Strain {
         match self {
             Strain::Sync(_, amount) | Strain::Narrow(amount) | Strain::Lag(amount) => amount > 0,
             Strain::HungLog(_) | Strain::HungReads(_) | Strain::Low(_) | Strain::Small(_) => true,
+            Strain::Size(..) => true,
             _ => false,
         }
     }
@@ -150,6 +161,10 @@ impl fmt::Display for Strain {
             Strain::Turns(micros) => write!(f, "turns {micros}"),
             Strain::Clients(habit) => write!(f, "clients {}", habit.name()),
             Strain::Protocol(node, number) => write!(f, "protocol {node} {number}"),
+            Strain::Fill(count) => write!(f, "fill {count}"),
+            Strain::Size(node, bytes) => write!(f, "size {node} {bytes}"),
+            Strain::Await(None) => f.write_str("await all"),
+            Strain::Await(Some(node)) => write!(f, "await {node}"),
             Strain::Listen => f.write_str("listen"),
             Strain::Single => f.write_str("single"),
             Strain::Pipelines => f.write_str("pipelines"),

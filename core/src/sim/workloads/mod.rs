@@ -21,7 +21,7 @@ pub(crate) use bank::Teller;
 pub use calls::{CallEnd, CallNumber, commands};
 pub(super) use context::{Context, sender_of};
 pub use guest::{Guest, GuestAnswer, SubmitError};
-pub(super) use steady::key_of;
+pub(super) use steady::{FILL_BYTES, FILL_EVERY_MS, key_of};
 
 use crate::base::ShardIndex;
 use crate::data::{Feed, Reply};

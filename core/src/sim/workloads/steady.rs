@@ -14,15 +14,19 @@ use crate::ring::Mode;
 use crate::sim::checkers::Check;
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
-use crate::sim::script::{Action, Strain};
+use crate::sim::script::{Action, NodeIndex, Strain};
 use crate::value::{Call, Command, Item, Response, Transaction, Watch};
-use alloc::{format, vec};
+use alloc::{format, vec, vec::Vec};
 use bytes::Bytes;
 
 /// They take so many turns for each operation of the load.
 const TURNS_PER_OP: u64 = 3;
 /// The pause between the answer to a long job and the next one.
 const JOB_PAUSE: Micros = Micros::from_millis(500);
+
+/// The size of the values of the line `fill`, and the pause between them.
+pub(crate) const FILL_BYTES: u32 = 2_000;
+pub(crate) const FILL_EVERY_MS: u64 = 2;
 
 /// See the module.
 #[derive(Debug, Clone)]
@@ -95,15 +99,35 @@ impl Steady {
         }
     }
 
+    fn fill(&mut self, cx: &mut Context<'_>, count: u32) {
+        let running = cx.cluster.running();
+        for (number, node) in (0..u64::from(count)).zip(running.iter().cycle()) {
+            let key = key_of(number % u64::from(self.journals.max(1)), &format!("fill{number}"));
+            let value: Vec<u8> =
+                (0..FILL_BYTES / 8).flat_map(|_| self.random.next_u64().to_le_bytes()).collect();
+            self.ask(
+                cx,
+                *node,
+                Micros::from_millis(number * FILL_EVERY_MS),
+                None,
+                op("set", &[&key, &value]),
+            );
+        }
+    }
+
     /// Asks any node that runs, after a pause of up to so many milliseconds.
     fn ask_steadily(&mut self, cx: &mut Context<'_>, asked: Option<Asked>, op: Op, pause_ms: u64) {
         let Some(host) = self.random.pick(&cx.cluster.hosts).filter(|host| host.node.is_some()) else {
             return;
         };
         let pause = Micros(self.random.below(pause_ms * 1_000 + 1));
+        self.ask(cx, host.index, pause, asked, op);
+    }
+
+    fn ask(&mut self, cx: &mut Context<'_>, node: NodeIndex, pause: Micros, asked: Option<Asked>, op: Op) {
         let request =
             Request { keyspace: KeyspaceId(0), deadline: cx.cluster.now + pause + PATIENCE, since: None, op };
-        cx.submit_after(pause, host.index, self.open.add(asked), request);
+        cx.submit_after(pause, node, self.open.add(asked), request);
     }
 
     /// Goes on to the next stage. Returns `None` if the reply ends the client's attempt.
@@ -194,6 +218,7 @@ impl Workload for Steady {
     fn on_line(&mut self, cx: &mut Context<'_>, action: &Action) {
         match *action {
             Action::Strain(Strain::Burst(count)) => self.burst(cx, count),
+            Action::Strain(Strain::Fill(count)) => self.fill(cx, count),
             Action::Strain(Strain::Work(ms)) => self.work_ms = ms,
             Action::Strain(Strain::Journals(count)) => self.journals = count,
             Action::Heal => self.work_ms = 0,

@@ -144,6 +144,9 @@ impl World {
                 host.mood = DiskMood::Full;
                 leave_little(&mut host.disks, if strain == Strain::Low(node) { 25 } else { 16 });
             }
+            Strain::Size(node, bytes) if let Some(host) = self.cluster.host(node) => {
+                host.disks.iter_mut().for_each(|disk| disk.faults_mut().capacity_bytes = Some(bytes.into()))
+            }
             Strain::Settled => self.checkers.keys.demand_settled(&self.cluster, &mut self.findings),
             Strain::Turns(micros) => self.gathering = Micros(u64::from(micros)),
             Strain::Protocol(node, number) if let Some(host) = self.cluster.host(node) => {

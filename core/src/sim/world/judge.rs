@@ -13,6 +13,9 @@ use crate::sim::verdict::{Checker, Verdict, Violation, ViolationPicture};
 use crate::storage::MemoryDisk;
 use alloc::{format, string::String, string::ToString, sync::Arc, vec::Vec};
 
+/// How long after the script's end clients that were told to rest still wait for their last answers. Only then is a run
+/// judged, so it is a part of what a digest stands for.
+pub const LAST_ANSWERS: Micros = Micros::from_millis(1_500);
 /// How long a healed cluster without clients may take to settle.
 const SETTLE_MAX: Micros = Micros::from_secs(30);
 /// How often it is asked.
@@ -36,6 +39,12 @@ impl World {
     pub fn judge_on(&mut self) -> bool {
         if self.is_judged {
             return true;
+        }
+        // The line `await` moves the end of a script.
+        let end = self.cluster.script.end() + LAST_ANSWERS;
+        if self.cluster.now < end && self.findings.is_empty() && self.cluster.script.awaits() {
+            self.run_until(end.min(self.cluster.now + ASK_EVERY));
+            return false;
         }
         // An operator may need several commands, and reads the lists before each.
         let (checker, time_max) = if self.checkers.folders.is_some() {

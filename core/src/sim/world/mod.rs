@@ -13,6 +13,7 @@
 //! again and again (C12), a node that cannot read its own disk.
 
 mod actions;
+mod awaiting;
 mod lives;
 mod upgrade;
 
@@ -26,6 +27,7 @@ mod rest;
 mod picture;
 mod tree_picture;
 
+pub use judge::LAST_ANSWERS;
 pub use picture::Flight;
 pub use rest::Rest;
 
@@ -39,11 +41,12 @@ use crate::ring::ClusterView;
 use crate::sim::checkers::{Checkers, Counts, Findings, History};
 use crate::sim::cluster::{Arrival, Cluster, DiskCall, Event, WorkloadId, failure, lost, received};
 use crate::sim::options::Options;
-use crate::sim::script::{NodeIndex, Script};
+use crate::sim::script::{Action, NodeIndex, Script, Strain};
 use crate::sim::verdict::{Checker, Violation};
 use crate::sim::workloads::{Context, Teller, Workload, Workloads, sender_of};
 use alloc::sync::Arc;
 use alloc::{format, string::String, vec::Vec};
+use awaiting::Awaiting;
 
 /// Most wakes at one time.
 const WAKES_MAX: u32 = 10_000;
@@ -55,6 +58,7 @@ pub struct World {
     pub(super) workloads: Workloads,
     checkers: Checkers,
     findings: Findings,
+    awaiting: Awaiting,
     /// When the judgement waits for the cluster to settle: until when.
     settle_until: Option<Micros>,
     is_judged: bool,
@@ -79,6 +83,7 @@ impl World {
             findings: Findings::new(options.judged_by, checkers.folders.is_some()),
             checkers,
             cluster: Cluster::new(options, script),
+            awaiting: Awaiting::default(),
             settle_until: None,
             is_judged: false,
             advice: Vec::new(),
@@ -153,6 +158,11 @@ impl World {
                 }
                 self.cluster.now = self.cluster.now.max(line_at);
                 let action = self.cluster.script.lines[self.cluster.next_line].action.clone();
+                if let Action::Strain(Strain::Await(node)) = action
+                    && self.awaiting.puts_off(&mut self.cluster, &mut self.findings, node)
+                {
+                    return true;
+                }
                 self.cluster.next_line += 1;
                 self.act(action);
             }

@@ -94,12 +94,14 @@ impl World {
             }
             // The run fails if waiting does not help.
             Remedy::Wait
+            | Remedy::AwaitCatchUp
             | Remedy::AwaitReturn(_)
             | Remedy::SeeAcceptLoss
             | Remedy::SeeStatus
             | Remedy::CheckJoin => {}
             // Healing mends disks and links, and scripts correct the clocks that they have set.
             Remedy::MakeRoom
+            | Remedy::MakeRoomToCatchUp
             | Remedy::MakeRoomOrRemove(_)
             | Remedy::CheckDisk
             | Remedy::CheckDiskAndRestart

@@ -7,20 +7,24 @@ use kvorum_core::sim::{LAST_ANSWERS, NodeIndex, Options, Script, World};
 /// Prints the script's lines and the changes in the order of time. Returns whether the run kept its promises.
 pub fn print((options, script): (Options, Script)) -> bool {
     println!("N={}, {} shards", options.n, options.shards);
-    let (mut shown, mut lines) =
-        (vec![String::new(); usize::from(options.node_count())], script.lines.iter().peekable());
-    let (end, mut world) = (script.end() + LAST_ANSWERS, World::new(options, script.clone()));
+    let (mut shown, mut line_count) = (vec![String::new(); usize::from(options.node_count())], 0);
+    let mut world = World::new(options, script);
     while !world.is_judged() {
+        // The line `await` puts off all that follow.
+        let end = world.script().end() + LAST_ANSWERS;
         match world.now() < end && world.violations().is_empty() {
             true => world.run_until(end.min(world.now() + Micros::from_millis(20))),
             false => _ = world.judge_on(),
         }
-        while let Some(line) = lines.next_if(|line| line.at <= world.now()) {
+        while let Some(line) = world.script().lines.get(line_count).filter(|line| line.at <= world.now()) {
             println!("{line}");
+            line_count += 1;
         }
         for (index, shown) in (0..).map(NodeIndex).zip(&mut shown) {
-            let text =
-                world.node(index).map(|node| node.view().map_or("no member".into(), |view| describe(view)));
+            let text = world.node(index).map(|node| match node.view() {
+                Some(view) => describe(view) + if node.is_ready() { "" } else { " (not ready)" },
+                None => "no member".into(),
+            });
             if let Some(text) = text.filter(|text| text != shown) {
                 println!("{:6} {index} {text}", world.now().as_millis());
                 *shown = text;
@@ -53,6 +57,7 @@ fn describe(view: &ClusterView) -> String {
     words.extend(
         counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("({count} {word})")),
     );
+    words.extend(extension.is_learning.then(|| "(learning)".into()));
     words.extend(view.conflicts.iter().map(|conflict| format!("[{} {:?}]", conflict.name, conflict.kind)));
     words.join(" ")
 }

@@ -108,7 +108,7 @@ impl Forwarder {
         if forward.asked.is_some_and(|(to, _)| !cx.transport.is_silent(to, id.partition)) {
             return None;
         }
-        let mut owners = nearest(cx, electorate(cx, id.partition).members());
+        let mut owners = nearest(cx, electorate(cx, id.partition).voting_members());
         owners.retain(|owner| !cx.transport.is_silent(*owner, id.partition));
         let (to, message) = match &forward.query {
             Query::List(range) => {

@@ -132,7 +132,7 @@ impl Listener {
                 (cursor.polled_index, cursor.missed) = (cursor.position.index, None);
                 let probed =
                     HeadQuery { number: 0, partition, keyspace, since: cx.partition(partition).since };
-                for owner in electorate(cx, partition).members() {
+                for owner in electorate(cx, partition).voting_members() {
                     lists.entry(cx.transport.sure_lane(owner, partition)).or_default().push(probed);
                 }
             }

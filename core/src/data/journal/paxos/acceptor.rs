@@ -111,7 +111,8 @@ impl Acceptor {
         }
         if is_full(cx, id, step) {
             // Catching up may take long. With `Overloaded` the leader would keep its clients waiting for it.
-            leader.refuse(cx, RefusedWhy::Refilling);
+            let is_low = cx.store.lacks_space_for(0);
+            leader.refuse(cx, if is_low { RefusedWhy::DiskFull } else { RefusedWhy::Refilling });
             return false;
         }
         let Some(purpose) = self.find_space(cx, leader, step, is_recovered) else { return false };

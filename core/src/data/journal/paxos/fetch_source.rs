@@ -11,19 +11,26 @@ use crate::message::{RefusedWhy, StepId};
 use alloc::boxed::Box;
 use bytes::Bytes;
 
+/// The size of a page in protocol 5, where a follower cannot name one.
+const PROTOCOL_5_PAGE_BYTES: u32 = 256 << 10;
+/// Most records or steps of a page. The follower stores them in one turn.
+const PAGE_COUNT_MAX: u32 = 16_384;
+/// No client waits for a follower that lacks more steps, so they are read in the background.
+const URGENT_COUNT_MAX: u64 = 1_024;
+
 /// The pages that are being read.
 #[derive(Debug, Clone)]
 pub struct FetchSource {
-    /// Steps are read in the foreground, because a client may wait for them.
+    /// The latest steps are read in the foreground, because a client may wait for them.
     steps: Continuations<(ReplyTo, PageRead)>,
-    snapshots: Continuations<(ReplyTo, PageRead)>,
+    background: Continuations<(ReplyTo, PageRead)>,
 }
 
 impl FetchSource {
     pub fn new() -> FetchSource {
         FetchSource {
             steps: Continuations::new(PartId::Steps),
-            snapshots: Continuations::new(PartId::Snapshot),
+            background: Continuations::new(PartId::Snapshot),
         }
     }
 
@@ -34,21 +41,25 @@ impl FetchSource {
         to: ReplyTo,
         from: StepId,
         cursor: Option<Bytes>,
-        bytes_max: u64,
+        (bytes_max, page_bytes): (u64, Option<u32>),
     ) {
         if has_void_data(cx) {
             return to.refuse(cx, RefusedWhy::Refilling);
         }
         // A power cut could take back what this node has applied as the sole owner, and so fork the journal.
         if !cx.store.is_applied_safe(to.id, cx.until(to.id.keyspace)) {
+            cx.store.request_sync();
             return to.refuse(cx, RefusedWhy::Overloaded);
         }
         if cx.store.journal(to.id).state.summary.totals.bytes > bytes_max {
             return to.refuse(cx, RefusedWhy::DiskFull);
         }
-        match cx.store.begin_page(to.id, from, cursor.as_deref(), cx.page_limit()) {
-            Ok((read, range)) if cursor.is_some() => {
-                cx.read_page(range, Paging::Uncached, self.snapshots.add((to, read)));
+        let count = cx.config().page_cells_max.min(PAGE_COUNT_MAX);
+        let bytes = page_bytes.unwrap_or(PROTOCOL_5_PAGE_BYTES).clamp(1, cx.config().catch_up.page_bytes_max);
+        let lacking_count = cx.store.journal(to.id).applied().index.saturating_sub(from.index);
+        match cx.store.begin_page(to.id, from, cursor.as_deref(), (count, bytes)) {
+            Ok((read, range)) if cursor.is_some() || lacking_count > URGENT_COUNT_MAX => {
+                cx.read_page(range, Paging::Uncached, self.background.add((to, read)));
             }
             Ok((read, range)) => {
                 cx.transport.begin_waits(DiskWait::Read, 1);
@@ -64,7 +75,7 @@ impl FetchSource {
             cx.transport.end_wait(DiskWait::Read, true);
             self.steps.take(token)
         } else {
-            self.snapshots.take(token)
+            self.background.take(token)
         };
         match page.ok().and_then(|page| cx.store.end_page(read, page)) {
             Some(page) => send_page(cx, to, Box::new(page)),
@@ -74,7 +85,7 @@ impl FetchSource {
 
     /// Returns the peers whose answers wait for the disk.
     pub fn held(&self) -> impl Iterator<Item = ReplyTo> {
-        self.steps.iter().chain(self.snapshots.iter()).map(|(to, _)| *to)
+        self.steps.iter().chain(self.background.iter()).map(|(to, _)| *to)
     }
 }
 

@@ -7,12 +7,15 @@
 //! the accepted steps may be the only other copy of a committed step. Moves and refills go the same way.
 
 use super::owners::is_sole_owner;
+use super::page_size::PageSize;
 use super::reply_to::ReplyTo;
+use super::shortage::{self, Shortage};
 use crate::base::{Bug, Epoch, MemberId, Micros};
+use crate::data::catch_up::NoRoom;
 use crate::data::context::Context;
 use crate::data::pending::{Ops, PartId};
 use crate::data::store::{ByJournal, JournalId, is_sliced};
-use crate::data::timing::{FETCH_BACKOFF, FETCH_TIMEOUT, UNCOMMITTED_MAX};
+use crate::data::timing::{FETCH_BACKOFF, FETCH_TIMEOUT, PAGE_OVERDUE_AFTER, UNCOMMITTED_MAX};
 use crate::data::transport::Outstanding;
 use crate::lsm::{self, Purpose};
 use crate::message::{JournalHistory as History, JournalMessage as Message, JournalPage as Page};
@@ -23,6 +26,8 @@ use smallvec::SmallVec;
 
 /// Most journals that are fetched at once, beside those for which a request waits.
 const FETCH_COUNT_MAX: usize = 16;
+/// A snapshot fetches the steps that were committed meanwhile after so many pages.
+const PAGES_IN_ROW_MAX: u8 = 8;
 /// A journal keeps trailing steps if its records have so many times their size.
 const LARGE_FACTOR: u64 = 16;
 
@@ -30,6 +35,9 @@ const LARGE_FACTOR: u64 = 16;
 pub struct Follower {
     journals: ByJournal<CatchUp>,
     fetches: Ops<Fetch>,
+    /// A page that is stored in the next turn, so that the fetch of the one after it can leave first.
+    deferred: Option<Fetched>,
+    page_size: PageSize,
 }
 
 /// What the follower knows of one journal. It is all learned again after a restart or a change of owners.
@@ -43,10 +51,14 @@ struct CatchUp {
     truncate_to: u64,
     positions: SmallVec<[Position; 2]>,
     fetch: Option<OpId>,
-    /// The record key from which that fetch asks for a page of a snapshot, if it does.
-    cursor: Option<Bytes>,
     /// The steps are gone, or too large for this disk.
     needs_snapshot: bool,
+    /// The last source that was asked for steps had dropped them.
+    are_steps_gone: bool,
+    /// So many pages of the snapshot may still be fetched before its steps.
+    pages_left: u8,
+    /// The last snapshot has not fitted the disk. A change of the owners does not end that.
+    shortage: Option<Shortage>,
     /// Nothing is fetched before this time.
     paused_until: Micros,
     /// Why the disk has refused to apply the next step.
@@ -65,11 +77,23 @@ struct Position {
     safe: u64,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 struct Fetch {
     id: JournalId,
     source: MemberId,
     sent_at: Micros,
+    page_bytes: u32,
+    /// The record key from which it asks for a page of a snapshot, if it does.
+    cursor: Option<Bytes>,
+}
+
+/// The answer to a fetch, which is not stored yet.
+#[derive(Debug, Clone)]
+pub struct Fetched {
+    pub from: ReplyTo,
+    pub page: Page,
+    pub history: History,
+    cursor: Option<Bytes>,
 }
 
 /// What became of a committed step.
@@ -188,7 +212,11 @@ impl Follower {
         }
         let (journal, state, now) = (self.journals.get_mut(id), &cx.store.journal(id).state, cx.now().mono);
         let Some((_, source)) = journal.commit.filter(|(commit, _)| *commit > state.applied) else {
-            (journal.commit, journal.needs_snapshot, journal.disk_refusal) = (None, false, None);
+            // A source that was given up has cleared the commit too, and then the gap is still there.
+            if journal.commit.take().is_some() {
+                (journal.shortage, journal.are_steps_gone) = (None, false);
+            }
+            (journal.needs_snapshot, journal.disk_refusal) = (false, None);
             if state.side.as_ref().is_some_and(|snapshot| snapshot.applied <= state.applied) {
                 let _ = cx.store.end_copy(id, false); // If this fails, the next step tries again.
             }
@@ -202,17 +230,84 @@ impl Follower {
             return;
         }
         let (from, cursor) = match &state.side {
-            Some(it) => (it.applied, it.cursor.clone().filter(|_| it.applied >= it.needs)),
+            Some(it) if it.applied >= it.needs => {
+                journal.pages_left = PAGES_IN_ROW_MAX;
+                (it.applied, it.cursor.clone())
+            }
+            Some(it) => (it.applied, it.cursor.clone().filter(|_| journal.pages_left > 0)),
             None => (state.applied, journal.needs_snapshot.then(Bytes::new)),
         };
-        // A low disk follows a journal only where that leaves it with no more data than it has.
-        let own_bytes = state.summary.totals.bytes;
-        let bytes_max = if cx.store.lacks_space_for(0) { own_bytes } else { u64::MAX };
-        let op = cx.op_id();
-        (journal.fetch, journal.cursor) = (Some(op), cursor.clone());
-        self.fetches.insert(op, Fetch { id, source, sent_at: now });
+        self.send_fetch(cx, (id, source), from, cursor);
+    }
+
+    fn send_fetch(
+        &mut self,
+        cx: &mut Context,
+        (id, source): (JournalId, MemberId),
+        from: StepId,
+        cursor: Option<Bytes>,
+    ) {
+        // A low disk follows a journal only where that leaves it with no more data than it has. The first page of
+        // a snapshot comes in any case, for it tells the size.
+        let own_bytes = cx.store.journal(id).state.summary.totals.bytes;
+        let is_first_page = cursor.as_ref().is_some_and(Bytes::is_empty);
+        let bytes_max = if cx.store.lacks_space_for(0) && !is_first_page { own_bytes } else { u64::MAX };
+        let (journal, op, now) = (self.journals.get_mut(id), cx.op_id(), cx.now().mono);
+        journal.fetch = Some(op);
+        journal.pages_left = journal.pages_left.saturating_sub(u8::from(cursor.is_some()));
+        let page_bytes = self.page_size.next(now, &cx.config().catch_up, self.fetches.len());
+        let page_bytes = if is_first_page && journal.shortage.is_some() { 1 } else { page_bytes };
+        self.fetches.insert(op, Fetch { id, source, sent_at: now, page_bytes, cursor: cursor.clone() });
         cx.arm_timeout(PartId::Journal, op, FETCH_TIMEOUT);
-        cx.send_journal(id, source, op, Message::Fetch { from, cursor, bytes_max });
+        let page_bytes = cx.view().allows_protocol_6().then_some(page_bytes);
+        cx.send_journal(id, source, op, Message::Fetch { from, cursor, bytes_max, page_bytes });
+    }
+
+    /// Ends the fetch that a page answers. Returns `None` if it answers none.
+    pub fn on_page(&mut self, cx: &Context, from: ReplyTo, page: Page, history: History) -> Option<Fetched> {
+        let Fetch { sent_at, page_bytes, cursor, .. } = self.fetches.get(from.op)?.clone();
+        let is_full = page_bytes > 1 && page.weight() >= page_bytes as usize / 2;
+        self.page_size.on_page(cx.now().mono, &cx.config().catch_up, sent_at, is_full);
+        self.end_fetch(from.id);
+        if cx.store.journal(from.id).state.side.is_none() && !matches!(page, Page::Records { .. }) {
+            self.journals.get_mut(from.id).are_steps_gone = page == Page::Gone;
+        }
+        Some(Fetched { from, page, history, cursor })
+    }
+
+    /// Fetches the next page of a snapshot before this one is stored, so that the source and the link work
+    /// meanwhile. Returns the page if it has to be stored now. If it is never stored, the next one does not
+    /// continue the snapshot, and is ignored.
+    pub fn fetch_ahead(&mut self, cx: &mut Context, fetched: Fetched) -> Option<Fetched> {
+        let (ReplyTo { id, member, op }, now) = (fetched.from, cx.now().mono);
+        let (Page::Records { last, next: Some(next), .. }, Some(snapshot)) =
+            (&fetched.page, &cx.store.journal(id).state.side)
+        else {
+            return Some(fetched);
+        };
+        let journal = self.journals.get_mut(id);
+        let wants_page = journal.may_fetch(now) && (journal.pages_left > 0 || snapshot.applied >= *last);
+        // The pages of several journals overlap by themselves.
+        if !wants_page
+            || snapshot.cursor != fetched.cursor
+            || self.fetches.len() > 0
+            || self.deferred.is_some()
+        {
+            return Some(fetched);
+        }
+        self.send_fetch(cx, (id, member), snapshot.applied, Some(next.clone()));
+        cx.arm_timeout(PartId::Journal, op, Micros(1));
+        self.deferred = Some(fetched);
+        None
+    }
+
+    /// Returns the operation under whose timeout a page waits to be stored.
+    pub fn deferred_op(&self) -> Option<OpId> {
+        self.deferred.as_ref().map(|it| it.from.op)
+    }
+
+    pub fn take_deferred(&mut self) -> Option<Fetched> {
+        self.deferred.take()
     }
 
     /// Takes a fetched step, which is committed because its source has applied it.
@@ -229,7 +324,10 @@ impl Follower {
             Some(it) if step.id.index == it.needs.index && step.id != it.needs => {
                 cx.store.end_copy(id, false)?
             }
-            Some(it) if step.before() == it.applied => cx.store.copy_step(id, step, purpose)?,
+            Some(it) if step.before() == it.applied => {
+                let is_tiny = shortage::is_tiny(cx, id, step.summary.totals.bytes);
+                cx.store.copy_step(id, step, if is_tiny { Purpose::Removal } else { purpose })?
+            }
             None if step.before() == journal.applied() => return self.apply(cx, id, step, purpose),
             // It waits behind a large step.
             None if journal.applying.is_some() && step.id.index > journal.applied().index + 1 => {
@@ -244,23 +342,40 @@ impl Follower {
     pub fn on_snapshot_page(
         &mut self,
         cx: &mut Context,
-        id: JournalId,
-        (page, history): (Page, History),
+        fetched: Fetched,
         is_disk_low: bool,
     ) -> Result<(), lsm::Error> {
+        let Fetched { from: ReplyTo { id, .. }, page, history, cursor: asked } = fetched;
         let journal = self.journals.get_mut(id);
-        let Page::Records { records, .. } = &page else {
+        let Page::Records { records, summary, .. } = &page else {
             journal.needs_snapshot = true;
             return cx.store.end_copy(id, false);
         };
         // The snapshot for which this page was asked may have been given up.
         let snapshot = cx.store.journal(id).state.side.as_ref();
         let cursor = snapshot.map_or(Some(Bytes::new()), |it| it.cursor.clone());
-        if cursor.is_none() || cursor != journal.cursor {
+        if cursor.is_none() || cursor != asked {
+            return Ok(());
+        }
+        // Earlier pages may show steps that this source has not applied, or never will. Those come first.
+        if snapshot.is_some_and(|it| it.applied < it.needs && !history.has(it.needs)) {
+            journal.pages_left = 0;
+            return Ok(());
+        }
+        let total_bytes = summary.totals.bytes;
+        let is_tiny = shortage::is_tiny(cx, id, total_bytes);
+        if snapshot.is_none() && !is_tiny && !journal.has_room_for(cx, id, total_bytes, is_disk_low) {
+            // After the pause it asks for steps again. Another source may have them, or they may fit by then.
+            (journal.needs_snapshot, journal.paused_until) = (false, cx.now().mono + FETCH_BACKOFF);
             return Ok(());
         }
         cx.counters.transferred_cells += records.len() as u64;
-        cx.store.copy_records(id, page, history, purpose_of_fetched(true, is_disk_low))
+        // It is throttled like a client while flushes and compactions are behind.
+        if let Some(rate) = cx.write_rate() {
+            let pause = Micros(page.weight() as u64 * 1_000_000 / rate.max(1));
+            journal.paused_until = cx.now().mono + pause.min(FETCH_BACKOFF);
+        }
+        cx.store.copy_records(id, page, history, purpose_of_fetched(!is_tiny, is_disk_low))
     }
 
     /// Puts a complete snapshot in the place of the records, if it is ahead of them.
@@ -276,16 +391,34 @@ impl Follower {
         let is_used = snapshot.applied > state.applied && !is_forked;
         cx.store.end_copy(id, is_used)?;
         cx.counters.journal_copies += u64::from(is_used);
-        self.journals.get_mut(id).needs_snapshot = false;
+        let journal = self.journals.get_mut(id);
+        (journal.needs_snapshot, journal.shortage) = (false, None);
         Ok(())
     }
 
-    /// Drops the snapshot and pauses, after the disk has refused what was fetched.
-    pub fn on_disk_error(&mut self, cx: &mut Context, id: JournalId, error: &lsm::Error) {
-        let _ = cx.store.end_copy(id, false);
-        let journal = self.journals.get_mut(id);
-        journal.needs_snapshot = *error == lsm::Error::NoSpace;
-        journal.paused_until = cx.now().mono + FETCH_BACKOFF;
+    /// Drops the snapshot and pauses, after the disk has refused what was fetched. If that was a page of a
+    /// snapshot, its source's records have `total_bytes`.
+    pub fn on_disk_error(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        error: &lsm::Error,
+        total_bytes: Option<u64>,
+    ) {
+        let (journal, is_for_space) = (self.journals.get_mut(id), *error == lsm::Error::NoSpace);
+        let begun_bytes = cx.store.journal(id).state.side.as_ref().map(|it| it.summary.totals.bytes);
+        if let Some(bytes) = total_bytes.or(begun_bytes).filter(|_| is_for_space) {
+            journal.shortage = Some(Shortage::new(cx, id, bytes, journal.shortage));
+        }
+        if cx.store.end_copy(id, false).is_ok() && begun_bytes.is_some() && is_for_space {
+            cx.store.compact();
+        }
+        (journal.needs_snapshot, journal.paused_until) = (is_for_space, cx.now().mono + FETCH_BACKOFF);
+    }
+
+    /// Whether the page of a fetch should have come even over a narrow link.
+    pub fn is_overdue(&self, op: OpId, now: Micros) -> bool {
+        self.fetches.get(op).is_some_and(|fetch| fetch.sent_at + PAGE_OVERDUE_AFTER <= now)
     }
 
     pub fn end_fetch(&mut self, id: JournalId) {
@@ -295,11 +428,11 @@ impl Follower {
     }
 
     /// Gives up a source that is silent or cannot help. The next owner that reports a later step is asked. A
-    /// source whose data `is_too_large` for this disk is asked again after a pause.
-    pub fn give_up_fetch(&mut self, now: Micros, id: JournalId, is_too_large: bool) {
+    /// source whose data `is_too_large` for this disk is asked for a first page, to learn how large.
+    pub fn give_up_fetch(&mut self, id: JournalId, is_too_large: bool) {
         self.end_fetch(id);
         let journal = self.journals.get_mut(id);
-        if is_too_large { journal.paused_until = now + FETCH_BACKOFF } else { journal.commit = None }
+        if is_too_large { journal.needs_snapshot = true } else { journal.commit = None }
     }
 
     /// Returns the journals that wait for their turn to fetch, if there is room for several.
@@ -374,6 +507,7 @@ impl Follower {
         let has_changed = self.journals.get_mut(id).since != since || !cx.owns(id.partition);
         if has_changed {
             self.reset(id);
+            self.journals.get_mut(id).shortage.take_if(|_| !cx.owns(id.partition) || cx.status.is_void);
             self.keep_through(id, since);
         }
         has_changed
@@ -387,8 +521,9 @@ impl Follower {
     /// Forgets all that it has learned about a journal.
     pub fn reset(&mut self, id: JournalId) {
         self.end_fetch(id);
+        self.deferred.take_if(|it| it.from.id == id);
         let journal = self.journals.get_mut(id);
-        *journal = CatchUp { since: journal.since, ..CatchUp::default() };
+        *journal = CatchUp { since: journal.since, shortage: journal.shortage, ..CatchUp::default() };
     }
 
     // --- its state ---
@@ -406,15 +541,30 @@ impl Follower {
         self.journals.get(id)?.disk_refusal.as_ref()
     }
 
+    /// Returns the journals in which it lacks a step that it knows to be committed.
+    pub fn lagging(&self, cx: &Context) -> Vec<JournalId> {
+        self.journals.ids(&|id, it| it.commit.is_some_and(|(step, _)| step > cx.store.journal(id).applied()))
+    }
+
+    /// Whether steps alone will not do.
+    pub fn needs_snapshot(&self, cx: &Context, id: JournalId) -> bool {
+        cx.store.journal(id).state.side.is_some() || self.journals.get(id).is_some_and(|it| it.needs_snapshot)
+    }
+
     /// Whether it will not catch up soon.
     pub fn is_stuck(&self, cx: &Context, id: JournalId) -> bool {
-        cx.store.journal(id).state.side.is_some()
-            || self.journals.get(id).is_some_and(|it| it.needs_snapshot || cx.now().mono < it.paused_until)
+        self.needs_snapshot(cx, id) || self.journals.get(id).is_some_and(|it| cx.now().mono < it.paused_until)
+    }
+
+    /// Says how much room is missing, while it waits for that.
+    pub fn no_room(&self, cx: &Context, id: JournalId) -> Option<NoRoom> {
+        let journal = self.journals.get(id).filter(|_| cx.store.journal(id).state.side.is_none())?;
+        journal.shortage?.report(cx, id, journal.are_steps_gone)
     }
 
     #[inline]
     pub fn op_count(&self) -> usize {
-        self.fetches.len()
+        self.fetches.len() + usize::from(self.deferred.is_some())
     }
 
     pub fn journals(&self) -> impl Iterator<Item = JournalId> {
@@ -425,6 +575,15 @@ impl Follower {
 impl CatchUp {
     fn commit(&self) -> StepId {
         self.commit.map(|(commit, _)| commit).unwrap_or_default()
+    }
+
+    /// Whether a snapshot of that size is worth beginning. Notes the size if it is not.
+    fn has_room_for(&mut self, cx: &Context, id: JournalId, total_bytes: u64, is_disk_low: bool) -> bool {
+        let has_grown = total_bytes > cx.store.journal(id).state.summary.totals.bytes;
+        let renewed = self.shortage.map(|known| known.renewed(cx, id, total_bytes));
+        let new = || (is_disk_low && has_grown).then(|| Shortage::new(cx, id, total_bytes, None));
+        self.shortage = renewed.or_else(new);
+        !(is_disk_low && has_grown) && self.shortage.is_none_or(|it| it.missing_bytes(cx, id) == 0)
     }
 
     fn may_fetch(&self, now: Micros) -> bool {

@@ -62,8 +62,8 @@ pub enum Action {
     Overtaken,
     /// It has applied a step of this greater ballot.
     Displaced(Ballot),
-    /// It is behind, and will not catch up soon.
-    Stuck,
+    /// It lacks a step that is committed.
+    CatchUp,
     Prepare,
     Recover(Step),
     Import(Ballot, Vec<RegisterPage>),
@@ -158,7 +158,7 @@ impl Leader {
         }
         // It proposes nothing before it has applied every step that it knows to be committed.
         if follower.commit(id) > applied && !cx.has_bug(Bug::ProposerDoesNotCatchUp) {
-            return if follower.is_stuck(cx, id) { Action::Stuck } else { Action::Wait };
+            return Action::CatchUp;
         }
         // Silent acceptors may accept a step and never say so, which leaves its clients in doubt. So while
         // most are silent they are asked for a promise first, which changes no value.

@@ -1,8 +1,9 @@
 //! Who takes part in a journal, by the latest view of the cluster: who votes, who may lead, and who answers.
 //!
-//! A move has three stages. First the old owners vote alone. Then a step needs a majority of the old owners
-//! and one of the `next` owners. At last the new owners vote alone. Each stage gives the partition a new
-//! `since`, and votes under different values of it are never added up.
+//! A move has three stages. First the old owners vote alone, while the new ones are *learners*: they are sent
+//! the steps, and copy the journal. Then a step needs a majority of the old owners and one of the `next`
+//! owners. At last the new owners vote alone. Each stage gives the partition a new `since`, and votes under
+//! different values of it are never added up.
 //!
 //! A node that has lost its store comes back with a new store id, and the topology marks it as *refilling*
 //! before it takes part again. Its votes do not count until it is refilled. Both changes raise `since` too.
@@ -27,7 +28,7 @@ pub fn electorate(cx: &Context, partition: PartitionId) -> Electorate {
     {
         return Electorate::new(state.owners.iter().copied());
     }
-    Electorate::of_partition(cx.view(), partition).expect("the shard admits only partitions that exist")
+    Electorate::of_journals(cx.view(), partition).expect("the shard admits only partitions that exist")
 }
 
 /// Checks that this node may vote in a journal for a peer that has known the owners `since` that epoch.
@@ -65,7 +66,8 @@ pub fn may_lead(cx: &Context, id: JournalId) -> Result<(), RefusedWhy> {
     let is_clock_wrong = cx.wall_clock().error_ms().is_some() && !cx.has_bug(Bug::StepTrustsOneClock);
     let is_refilling = cx.is_refilling() && !cx.has_bug(Bug::LostStoreVotes);
     let is_restricted = extension.is_merging(id.partition) || extension.is_at_risk(id.partition);
-    if is_clock_wrong || is_refilling || is_restricted || has_void_data(cx) {
+    let is_learner = cx.view().is_learner(id.partition);
+    if is_clock_wrong || is_refilling || is_restricted || is_learner || has_void_data(cx) {
         Err(RefusedWhy::NotOwner)
     } else {
         Ok(())
@@ -128,7 +130,7 @@ pub fn is_answering(cx: &Context, id: JournalId, acceptor: MemberId) -> bool {
 /// compete. A suspected owner is left out while another answers, for it may run a request and never say so.
 pub fn candidates(cx: &Context, partition: PartitionId) -> Members {
     let (state, now) = (cx.partition(partition), cx.now().mono);
-    let new = state.next.iter().filter(|member| !state.owners.contains(member));
+    let new = state.next.iter().filter(|it| !state.owners.contains(it) && !cx.view().extension.is_learning);
     let mut candidates: Members =
         state.owners.iter().chain(new).copied().filter(|owner| cx.view().is_usable(*owner)).collect();
     if candidates.iter().any(|member| is_heard(cx, *member, partition)) {

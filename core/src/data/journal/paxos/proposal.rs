@@ -95,7 +95,7 @@ impl Proposal {
         acceptor: MemberId,
         acceptors: &Electorate,
     ) -> bool {
-        if !self.full.contains(&acceptor) {
+        if !self.full.contains(&acceptor) && acceptors.voting_members().any(|it| it == acceptor) {
             self.full.push(acceptor);
         }
         let has_space = |it| self.may_have_space(cx, it) && is_answering(cx, id, it);

@@ -341,7 +341,7 @@ impl<R: Reader> Poll<R> {
     /// Asks the nearest owners that make a majority, or with `is_all` all that were not asked.
     fn ask(&mut self, cx: &mut Context, (op, number): PollId, is_all: bool, queries: &mut Queries) {
         let JournalId { partition, keyspace } = self.id;
-        for owner in nearest(cx, self.owners.members().filter(|owner| !self.asked.contains(owner))) {
+        for owner in nearest(cx, self.owners.voting_members().filter(|owner| !self.asked.contains(owner))) {
             if is_all || !self.owners.is_decided(|it| self.asked.contains(&it)) {
                 self.asked.push(owner);
                 cx.trace_asked(op + u64::from(number), owner, is_all, None);

@@ -4,8 +4,9 @@
 use super::acceptor::{self, Acceptor};
 use super::comparison::{self, Comparison, Positions};
 use super::fetch_source::FetchSource;
-use super::follower::{Applied, Follower};
+use super::follower::{Applied, Fetched, Follower};
 use super::forks;
+use super::lag::{Lag, Target};
 use super::leader::{Action, Demand, Leader, LeaderStatus};
 use super::leadership::Leadership;
 use super::owners::{check_epoch, check_own_epoch, electorate, has_void_data, is_sole_owner, may_lead};
@@ -18,7 +19,9 @@ use super::term::{Phase, RegisterPage};
 use super::vote_transfer::{Inherited, VoteTransfer};
 use crate::base::trace::Answered;
 use crate::base::{Bug, Epoch, MemberId, Members, Micros, PartitionId};
+use crate::data::catch_up::{Progress, Standing};
 use crate::data::context::{Context, Envelope, refusal_of};
+use crate::data::io::ToControl;
 use crate::data::pending::{PartId, Token};
 use crate::data::store::{JournalId, PageResult, Until, group_of, is_sliced};
 use crate::data::timing::FETCH_TIMEOUT;
@@ -26,6 +29,7 @@ use crate::data::transport::Outstanding;
 use crate::lsm::{self, Purpose};
 use crate::message::{Ballot, Decline, JournalHistory as History, JournalMessage as Message};
 use crate::message::{JournalPage as Page, OpId, RefusedWhy, Step, StepId};
+use crate::ring::ClusterView;
 use crate::version::Hlc;
 use alloc::vec::Vec;
 
@@ -34,6 +38,7 @@ pub struct Paxos<M: StateMachine> {
     acceptor: Acceptor,
     leader: Leader,
     follower: Follower,
+    lag: Lag,
     leadership: Leadership,
     read_index: ReadIndex<M::Reader>,
     source: FetchSource,
@@ -56,6 +61,7 @@ impl<M: StateMachine> Paxos<M> {
             acceptor: Acceptor::new(),
             leader: Leader::new(nonce),
             follower: Follower::default(),
+            lag: Lag::default(),
             leadership: Leadership::default(),
             read_index: ReadIndex::new(),
             source: FetchSource::new(),
@@ -93,6 +99,8 @@ impl<M: StateMachine> Paxos<M> {
                 }
                 if self.acceptor.on_accept(cx, from, ballot, &step, is_recovered) {
                     self.follower.note_accepted(id, cx.now().mono);
+                } else if acceptor::is_full(cx, id, &step) {
+                    self.lag.fall_behind(cx, id);
                 }
             }
             Message::Inherit { after } => self.acceptor.on_inherit(cx, from, since, after),
@@ -132,8 +140,8 @@ impl<M: StateMachine> Paxos<M> {
 
             // To the follower, and from one.
             Message::Commit { id: step, truncate_to } => self.on_commit(cx, machine, from, step, truncate_to),
-            Message::Fetch { from: after, cursor, bytes_max } => {
-                self.source.on_fetch(cx, from, after, cursor, bytes_max)
+            Message::Fetch { from: after, cursor, bytes_max, page_bytes } => {
+                self.source.on_fetch(cx, from, after, cursor, (bytes_max, page_bytes))
             }
             Message::Page(page, history) => self.on_fetched(cx, machine, from, *page, history),
             Message::Compare(digest) => {
@@ -152,7 +160,13 @@ impl<M: StateMachine> Paxos<M> {
 
             // For reads.
             Message::ReadIndex(queries) => read_index::answer(cx, from, &queries),
-            Message::ReadIndexReply(heads) => self.on_heads(cx, machine, from.member, from.op, heads),
+            Message::ReadIndexReply(heads) if self.read_index.has_op(from.op) => {
+                self.on_heads(cx, machine, from.member, from.op, heads)
+            }
+            Message::ReadIndexReply(heads) => {
+                let targets = self.lag.on_heads(cx, &self.follower, (from.member, from.op), heads);
+                self.reach(cx, machine, targets);
+            }
             _ => {}
         }
     }
@@ -198,7 +212,10 @@ impl<M: StateMachine> Paxos<M> {
                 machine.schedule(id);
             }
             Action::Displaced(ballot) => self.on_displaced(cx, machine, id, ballot),
-            Action::Stuck => self.step_down(cx, machine, id, Decline::Refused(RefusedWhy::Refilling)),
+            Action::CatchUp if self.follower.is_stuck(cx, id) || self.lag.is_far_behind(cx, id) => {
+                self.step_down(cx, machine, id, Decline::Refused(RefusedWhy::Refilling))
+            }
+            Action::CatchUp => {}
             Action::Prepare => self.prepare(cx, machine, id, Members::new()),
             Action::Recover(step) => self.propose(cx, machine, id, step, true),
             Action::Import(name, pages) => return Some(Turn::Import(name, pages)),
@@ -314,6 +331,10 @@ impl<M: StateMachine> Paxos<M> {
             cx.saw_epoch(from.member, epoch);
         }
         if let Some((id, _)) = self.follower.fetch_of(from.op) {
+            // This disk has become low, and the source's records are larger than those that they would replace.
+            if why == RefusedWhy::DiskFull && cx.store.journal(id).state.side.is_some() {
+                self.follower.on_disk_error(cx, id, &lsm::Error::NoSpace, None);
+            }
             self.give_up_fetch(cx, machine, id, why == RefusedWhy::DiskFull);
         } else if let Some(id) = self.leader.journal_of(from.op)
             && let Some(proposal) = self.leader.on_refused(cx, ReplyTo { id, ..from }, why)
@@ -448,6 +469,12 @@ impl<M: StateMachine> Paxos<M> {
         }
     }
 
+    fn reach(&mut self, cx: &mut Context, machine: &mut M, targets: Vec<Target>) {
+        for (id, member, step) in targets {
+            self.on_commit(cx, machine, ReplyTo { id, member, op: 0 }, step, 0);
+        }
+    }
+
     /// Applies the committed steps that this node holds, and fetches the others.
     fn catch_up(&mut self, cx: &mut Context, machine: &mut M, id: JournalId) {
         // A crash or a refused write may have come between the last page of a snapshot and its installation.
@@ -519,30 +546,46 @@ impl<M: StateMachine> Paxos<M> {
     }
 
     fn on_fetched(&mut self, cx: &mut Context, machine: &mut M, from: ReplyTo, page: Page, history: History) {
-        let id = from.id;
-        if self.follower.fetch_of(from.op).is_none() {
-            return;
+        self.store_deferred(cx, machine);
+        let fetched = self.follower.on_page(cx, from, page, history);
+        if let Some(fetched) = fetched.and_then(|it| self.follower.fetch_ahead(cx, it)) {
+            self.store_fetched(cx, machine, fetched);
         }
-        self.follower.end_fetch(id);
+    }
+
+    fn store_deferred(&mut self, cx: &mut Context, machine: &mut M) {
+        if let Some(fetched) = self.follower.take_deferred() {
+            self.store_fetched(cx, machine, fetched);
+        }
+    }
+
+    fn store_fetched(&mut self, cx: &mut Context, machine: &mut M, fetched: Fetched) {
+        let (ReplyTo { id, member, .. }, page) = (fetched.from, &fetched.page);
         if has_void_data(cx) {
             return;
         }
-        if !forks::may_copy(cx, id, from.member, &history) {
+        if !forks::may_copy(cx, id, member, &fetched.history) {
             self.give_up_fetch(cx, machine, id, false);
             return self.fetch_next(cx, machine);
         }
+        if *page == Page::Gone {
+            self.lag.fall_behind(cx, id);
+        }
+        self.lag.on_page(cx, id, page, self.follower.commit(id));
         let is_disk_low = cx.store.lacks_space_for(0);
+        let total_bytes =
+            if let Page::Records { summary, .. } = page { Some(summary.totals.bytes) } else { None };
         let stored = match page {
             Page::Steps(steps) => steps.iter().try_for_each(|step| {
                 let applied = self.follower.on_fetched_step(cx, id, step, is_disk_low);
                 applied.map(|it| self.on_applied(cx, machine, id, step, it))
             }),
-            page => self.follower.on_snapshot_page(cx, id, (page, history), is_disk_low),
+            _ => self.follower.on_snapshot_page(cx, fetched, is_disk_low),
         };
         match stored.and_then(|()| self.follower.install_snapshot(cx, id)) {
             Ok(()) => {}
             Err(lsm::Error::Overloaded) => return, // The next tick fetches it again.
-            Err(error) => self.follower.on_disk_error(cx, id, &error),
+            Err(error) => self.follower.on_disk_error(cx, id, &error, total_bytes),
         }
         self.wake_waiters(cx, machine, id);
         self.catch_up(cx, machine, id);
@@ -557,7 +600,7 @@ impl<M: StateMachine> Paxos<M> {
     }
 
     fn give_up_fetch(&mut self, cx: &mut Context, machine: &mut M, id: JournalId, is_too_large: bool) {
-        self.follower.give_up_fetch(cx.now().mono, id, is_too_large);
+        self.follower.give_up_fetch(id, is_too_large);
         self.wake_waiters(cx, machine, id);
     }
 
@@ -598,6 +641,31 @@ impl<M: StateMachine> Paxos<M> {
     /// See [`Comparison::are_replicated`].
     pub fn are_replicated(&mut self, cx: &mut Context, round: Envelope, without: MemberId) -> bool {
         self.comparison.are_replicated(cx, &mut self.follower, round, without)
+    }
+
+    // --- being behind ---
+
+    /// See [`Lag::on_view`].
+    pub fn notice_lag(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+        self.lag.on_view(cx, &self.follower, old);
+    }
+
+    #[inline]
+    pub fn is_behind(&self, id: JournalId) -> bool {
+        self.lag.is_behind(id)
+    }
+
+    /// See [`Lag::is_far_behind`].
+    pub fn is_far_behind(&self, cx: &Context, id: JournalId) -> bool {
+        self.lag.is_far_behind(cx, id)
+    }
+
+    pub fn standing(&self, cx: &Context) -> Standing {
+        self.lag.standing(cx, &self.follower)
+    }
+
+    pub fn progress(&self) -> Option<Progress> {
+        self.lag.progress()
     }
 
     // --- reading ---
@@ -693,8 +761,14 @@ impl<M: StateMachine> Paxos<M> {
     pub fn tick(&mut self, cx: &mut Context, machine: &mut M) {
         forks::report(cx);
         self.vote_transfer.tick(cx.now().mono);
+        let targets = self.lag.tick(cx, &self.follower);
         if has_void_data(cx) {
             return;
+        }
+        self.reach(cx, machine, targets);
+        // A compaction that is under way may still make room.
+        if self.standing(cx).no_room.is_some_and(|it| it.may_refill) && !cx.store.is_compacting() {
+            cx.tell_control(ToControl::AwaitsRefill(cx.epoch()));
         }
         self.fetch_next(cx, machine);
         for id in
@@ -714,8 +788,11 @@ impl<M: StateMachine> Paxos<M> {
         self.read_index.on_hedge(cx, machine, &self.leadership, op);
     }
 
-    /// The time of a fetch is over, unless its page is arriving.
+    /// A deferred page is due, or the time of a fetch is over unless its page is arriving.
     pub fn on_deadline(&mut self, cx: &mut Context, machine: &mut M, op: OpId) {
+        if self.follower.deferred_op() == Some(op) {
+            return self.store_deferred(cx, machine);
+        }
         let Some((id, source)) = self.follower.fetch_of(op) else { return };
         match cx.transport.is_receiving(source, id.partition) {
             true => cx.arm_timeout(PartId::Journal, op, FETCH_TIMEOUT),
@@ -737,10 +814,14 @@ impl<M: StateMachine> Paxos<M> {
         self.leader.list_outstanding(cx, list) || self.follower.op_count() > 0 || self.read_index.has_rounds()
     }
 
-    /// Gives up a late fetch if its source is silent.
+    /// Gives up a late fetch if its source is silent. On a narrow link the page itself may cause that silence.
+    /// So a node that is far behind waits longer, for no request waits for it.
     pub fn check_source(&mut self, cx: &mut Context, machine: &mut M, op: OpId) {
         if let Some((id, source)) = self.follower.fetch_of(op)
             && cx.transport.is_silent(source, id.partition)
+            && (!self.lag.is_far_behind(cx, id)
+                || cx.transport.is_gone(source, id.partition)
+                || self.follower.is_overdue(op, cx.now().mono))
         {
             self.give_up_fetch(cx, machine, id, false);
         }
@@ -782,6 +863,7 @@ impl<M: StateMachine> Paxos<M> {
         self.leader.journal_of(op).is_some()
             || self.read_index.has_op(op)
             || self.follower.fetch_of(op).is_some()
+            || self.follower.deferred_op() == Some(op)
     }
 
     #[inline]

@@ -280,7 +280,7 @@ impl Term {
     pub fn ask_due(&mut self, cx: &mut Context, op: OpId, truncate_to: u64) {
         let mut due: Members = match &self.phase {
             Phase::Ready | Phase::Building(_) => return,
-            Phase::Preparing { .. } | Phase::Importing(_) => self.acceptors.members().collect(),
+            Phase::Preparing { .. } | Phase::Importing(_) => self.acceptors.voting_members().collect(),
             Phase::Accepting(proposal) => {
                 // A large step stays announced until this node stores it, which is after another acceptor
                 // has.
@@ -332,7 +332,9 @@ impl Term {
     pub fn to_be_reassured(&self, cx: &Context) -> impl Iterator<Item = MemberId> {
         let is_at_work = !self.is_ready() || cx.store.journal(self.id).applying.is_some();
         let is_leading = is_at_work && self.hears_majority(cx);
-        self.acceptors.members().filter(move |it| is_leading && cx.transport.is_late(*it, self.phase_began))
+        self.acceptors
+            .voting_members()
+            .filter(move |it| is_leading && cx.transport.is_late(*it, self.phase_began))
     }
 
     // --- whether it can get a majority ---

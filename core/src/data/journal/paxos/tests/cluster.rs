@@ -65,6 +65,8 @@ pub struct Sent {
 pub struct Cluster {
     pub nodes: Vec<Node>,
     pub in_flight: Vec<Sent>,
+    /// The `next` owners of the following changes are learners.
+    pub is_learning: bool,
     view: View,
     now: Micros,
 }
@@ -85,7 +87,7 @@ impl Cluster {
     /// Makes so many members, of which the first `owner_count` own the journal.
     pub fn new(member_count: u16, owner_count: u8) -> Cluster {
         let (view, now) = (fixture::view(member_count, owner_count), Micros::from_secs(100));
-        let mut cluster = Cluster { nodes: Vec::new(), in_flight: Vec::new(), view, now };
+        let mut cluster = Cluster { nodes: Vec::new(), in_flight: Vec::new(), is_learning: false, view, now };
         cluster.nodes = (0..member_count).map(|me| cluster.start(me, MemoryDisk::default())).collect();
         cluster
     }
@@ -95,7 +97,11 @@ impl Cluster {
     }
 
     fn view_of(&self, me: u16) -> Arc<ClusterView> {
-        let extension = Arc::new(Extension { protocol: EXTENSION_PROTOCOL, ..Extension::default() });
+        let extension = Arc::new(Extension {
+            protocol: EXTENSION_PROTOCOL,
+            is_learning: self.is_learning,
+            ..Extension::default()
+        });
         Arc::new(ClusterView {
             extension,
             ..ClusterView::plain(View { me: MemberId(me), ..self.view.clone() })

@@ -314,12 +314,32 @@ fn a_read_that_began_among_three_owners_does_not_take_two_of_five_for_a_majority
 }
 
 #[test]
+fn a_learner_is_sent_the_steps_but_its_vote_is_neither_needed_nor_counted() {
+    let mut cluster = Cluster::new(5, 3);
+    cluster.is_learning = true;
+    cluster.change_owners(&[0, 1, 2], &[0, 3, 4], &[0, 1, 2, 3, 4]);
+    cluster.write(0, "a");
+    cluster.connect(&[0, 1]);
+    assert_eq!(cluster.log(0).acknowledged, ["a"], "no majority of the next owners has answered");
+
+    cluster.write(0, "b");
+    cluster.connect(&[0, 3, 4]);
+    assert_eq!(cluster.log(0).acknowledged, ["a"], "only one of the owners has accepted it");
+    assert_eq!(cluster.log(3).applied, ["a"]);
+}
+
+#[test]
 fn a_new_owner_gets_no_step_that_the_sole_owner_has_not_synced() {
     let mut cluster = Cluster::new(2, 1);
     cluster.nodes[0].is_disk_stalled = true;
     cluster.write(0, "a");
     cluster.change_owners(&[0], &[0, 1], &[0, 1]);
-    let fetch = Message::Fetch { from: StepId::default(), cursor: Some(Bytes::new()), bytes_max: u64::MAX };
+    let fetch = Message::Fetch {
+        from: StepId::default(),
+        cursor: Some(Bytes::new()),
+        bytes_max: u64::MAX,
+        page_bytes: None,
+    };
     assert_eq!(cluster.ask(1, 0, fetch.clone()), [Message::Refused(RefusedWhy::Overloaded)]);
 
     cluster.act(0, |node| node.is_disk_stalled = false);

@@ -1,0 +1,106 @@
+//! Whether a node is ready. With three owners or more: if all members are ready, any one may be stopped.
+//!
+//! Whoever restarts nodes in turn goes on when this one is ready. So it is not while it lacks writes that a quorum
+//! may need of it. But a start script may also wait for this node before it starts the next. So a node is ready if
+//! it can go on only with a member that it has not heard since its own start.
+
+use crate::data::Standing;
+use crate::ring::{ClusterView, Folder};
+
+const REFILLING: &str = "refilling: its data was lost and is being copied from the other members; until then it \
+                         does not count toward quorums";
+const CATCHING_UP: &str = "catching up: it lacks writes that the other members have, so they cannot do without \
+                           each other yet; see `kvorum status`";
+const JOINING: &str = "joining: it is copying its share of the data; see `kvorum status`";
+
+/// What the driver of a node knows of its connections.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Links {
+    /// It has just started, and does not know yet which members answer.
+    pub is_starting: bool,
+    /// Most members that hear it cannot answer.
+    pub is_unreachable: bool,
+    /// Members run that have no protocol in common with it.
+    pub has_older_members: bool,
+}
+
+/// Returns why a member is not ready, if it is not. `standing` is that of all its shards.
+pub fn why_unready(view: &ClusterView, links: Links, standing: &Standing) -> Option<&'static str> {
+    let (topology, extension) = (&*view.topology, &*view.extension);
+    let has_unheard = !view.unchecked.is_empty();
+    let awaits_unheard = has_unheard && !standing.is_receiving;
+    let is_behind = standing.returns != Some(view.returns)
+        || standing.is_catching_up
+        || (standing.is_blocked && !has_unheard);
+    match why_unavailable(view, links) {
+        // A replaced disk is another matter: a second one must not be replaced before it is refilled.
+        Some(REFILLING) if awaits_unheard && extension.has_asked_for_refill(topology, view.me) => None,
+        Some(why) => Some(why),
+        None if links.has_older_members => None,
+        None if extension.newcomers.contains(&view.me)
+            && topology.is_receiving(view.me)
+            && !awaits_unheard =>
+        {
+            Some(JOINING)
+        }
+        None => is_behind.then_some(CATCHING_UP),
+    }
+}
+
+/// Returns why clients should use another node, if they should. One that is only behind forwards their requests.
+pub fn why_unavailable(view: &ClusterView, links: Links) -> Option<&'static str> {
+    match view.folder {
+        Folder::Unchecked => return Some("starting: the other members are checking its data folder"),
+        // A refill or a merge may need the older members, and a rolling update replaces those only while this node is ready.
+        _ if links.has_older_members => return None,
+        Folder::SecondCluster => return Some("it may be in a second cluster: see `kvorum status`"),
+        Folder::PutBack | Folder::Replaced => {
+            return Some("its data folder is an old copy: see `kvorum status`");
+        }
+        // While a member is missing the merge cannot end, and a start script may wait for this node before it starts that one.
+        Folder::Current if !view.extension.merging.is_empty() && view.missing().next().is_none() => {
+            return Some("merging the partitions from all members");
+        }
+        Folder::Current => {}
+    }
+    match view.topology.member(view.me) {
+        Some(member) if member.refilling => Some(REFILLING),
+        Some(member) if member.leaving => {
+            Some("leaving the cluster: it is handing over its data, and exits when that is done")
+        }
+        _ if links.is_starting => Some("starting: connecting to the other members"),
+        _ if links.is_unreachable => Some(
+            "unreachable: other members receive this node's messages but cannot connect to its peer port to reply; check \
+             --advertise, --peer and the firewall",
+        ),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::MemberId;
+    use crate::ring::fixture;
+
+    fn verdict(has_unheard: bool, standing: Standing) -> Option<&'static str> {
+        let mut view = ClusterView::plain(fixture::view(3, 3));
+        view.unchecked.extend(has_unheard.then_some(MemberId(2)));
+        assert_eq!(why_unavailable(&view, Links::default()), None, "a node that is behind serves");
+        why_unready(&view, Links::default(), &standing)
+    }
+
+    #[test]
+    fn a_node_is_ready_once_its_shards_have_judged_the_latest_return_and_lack_nothing() {
+        let level = Standing { returns: Some(0), ..Standing::default() };
+        assert_eq!(verdict(false, level), None);
+        assert_eq!(verdict(false, Standing { returns: None, ..level }), Some(CATCHING_UP));
+        assert_eq!(verdict(true, Standing { is_catching_up: true, ..level }), Some(CATCHING_UP));
+    }
+
+    #[test]
+    fn a_node_that_cannot_go_on_is_ready_only_while_a_member_may_be_waiting_for_it() {
+        let blocked = Standing { returns: Some(0), is_blocked: true, ..Standing::default() };
+        assert_eq!((verdict(true, blocked), verdict(false, blocked)), (None, Some(CATCHING_UP)));
+    }
+}
