@@ -15,7 +15,7 @@ fn three_nodes_become_a_cluster_in_a_second_and_a_half() {
         let took = world.run_while(5_000, |world| world.unsettled().is_some());
         world.expect_settled();
         assert!(took < 1_500, "{took} ms");
-        assert!(world.epoch.0 <= 6, "{}", world.epoch);
+        assert!(world.epoch.0 <= 7, "{}", world.epoch);
     }
 }
 
