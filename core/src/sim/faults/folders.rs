@@ -235,7 +235,8 @@ mod tests {
     fn a_recovery_that_is_advised_on_a_lagging_node_keeps_the_later_members() {
         let (options, script) = Profile::named("folders").unwrap().draw(1_274);
         let operator_at = script.lines.iter().find(|line| line.action == Action::Operator).unwrap().at;
-        let (end, mut world) = (script.end(), World::new(options, script));
+        // With this seed's delays, n1 hears n2 before any other node of that cluster.
+        let (end, mut world) = (script.end(), World::new(Options { seed: 1_394, ..options }, script));
         world.run_until(operator_at);
         let problems = world.cluster.problems_of(NodeIndex(1));
         assert!(problems.iter().any(|it| it.remedy == Remedy::RecoverOn("n2".into())), "{problems:?}");
