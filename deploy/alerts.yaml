@@ -41,7 +41,7 @@ groups:
 
       - alert: KvorumProblem
         expr: >
-          kvorum_problems{severity="warning", code!~"member-down|clock|certificate|removal-held-up"} > 0
+          kvorum_problems{severity="warning", code!~"member-down|clock|certificate|removal-held-up|catching-up"} > 0
           or kvorum_problems{code="no-member"} > 0
         for: 5m
         labels: { severity: warning }
@@ -56,6 +56,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} considers {{ $value }} members down"
           description: Run kvorum status to see which. Start them again, or remove them.
+
+      - alert: KvorumCatchUpStalled
+        expr: kvorum_problems{code="catching-up"} > 0 unless on (instance) changes(kvorum_catch_up_done_bytes[10m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is behind, and receives no data"
+          description: Run kvorum status there. Stop no other node meanwhile.
 
       - alert: KvorumNotReady
         expr: kvorum_ready == 0
@@ -142,11 +150,13 @@ groups:
           description: The limit is 4 GiB. Start the member that is down, or remove it.
 
       - alert: KvorumMoveStalled
-        expr: kvorum_ring_moving_partitions > 0 and changes(kvorum_ring_moving_partitions[30m]) == 0
+        expr: >-
+          kvorum_ring_moving_partitions > 0 and changes(kvorum_ring_moving_partitions[30m]) == 0
+          unless on (cluster) changes(kvorum_catch_up_done_bytes[30m]) > 0
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has seen no partition finish its move for 30 minutes or more"
+          summary: "{{ $labels.instance }} has seen no partition finish its move for 30 minutes or more, and no node receives data"
           description: A move needs its owners and a majority of the voters. Run kvorum status.
 
       - alert: KvorumDeadDataStays

@@ -108,7 +108,7 @@ backup:
   # The Secret has the key `password` of this user, which needs +sync %R~*.
   user: backup
   secret: kvorum-backup
-  # Room for the backup, and for the largest partition of a strong keyspace.
+  # Room for the backup, and for what changes while it is made.
   scratchSize: 20Gi
   upload:
     # An image and its arguments. /backup holds one folder, named after the pod.

@@ -63,6 +63,8 @@ pub async fn metrics(State(admin): State<Admin>) -> impl IntoResponse {
     clock_lines(&admin, &mut text).await;
     time_lines(&admin, &mut text);
     shard_lines(&snapshots, &mut text);
+    database_lines(&admin, &snapshots, &mut text);
+    catch_up_lines(&snapshots, &mut text);
     engine_lines(&snapshots, &mut text);
     disk_lines(&snapshots, &mut text);
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text.0)
@@ -176,7 +178,7 @@ fn request_lines(admin: &Admin, text: &mut Text) {
 
 fn cluster_lines(admin: &Admin, text: &mut Text) {
     let view = admin.shared.view();
-    let is_ready = super::is_unready(&admin.shared).is_none();
+    let is_ready = super::why_unready(&admin.shared).is_none();
     text.one("kvorum_ready", "gauge", "1 while /readyz reports that the node is ready.", &u8::from(is_ready));
     let Some(view) = view else { return };
     let topology = &view.topology;
@@ -288,6 +290,47 @@ fn shard_lines(snapshots: &[Snapshot], text: &mut Text) {
                 &count,
             );
         }
+    }
+}
+
+fn database_lines(admin: &Admin, snapshots: &[Snapshot], text: &mut Text) {
+    let Some(view) = admin.shared.view() else { return };
+    let held = super::sizes::held(&view, snapshots);
+    text.head("kvorum_database_keys", "gauge", "Keys of a database that this node holds.");
+    for (database, size) in &held {
+        text.line("kvorum_database_keys", &[("database", database)], &size.keys);
+    }
+    text.head("kvorum_database_bytes", "gauge", "Their size before compression, for strong databases.");
+    for (database, bytes) in held.iter().filter_map(|(database, size)| Some((database, size.bytes?))) {
+        text.line("kvorum_database_bytes", &[("database", database)], &bytes);
+    }
+    text.head("kvorum_database_owner", "gauge", "1 if this node is an owner of a single database.");
+    for id in view.topology.keyspaces.iter().map(|it| it.id).filter(|id| view.extension.is_single(*id)) {
+        let is_owner = super::sizes::owners(&view, id).contains(&view.me);
+        text.line("kvorum_database_owner", &[("database", &id.0)], &u8::from(is_owner));
+    }
+}
+
+fn catch_up_lines(snapshots: &[Snapshot], text: &mut Text) {
+    let progress = super::problems::standing(snapshots).progress.unwrap_or_default();
+    for (name, help, value) in [
+        (
+            "done_bytes",
+            "What this node has received in a join, move, refill or catch-up.",
+            progress.done_bytes,
+        ),
+        (
+            "total_bytes",
+            "An estimate of all that it has to receive; 0 if it lacks nothing.",
+            progress.total_bytes,
+        ),
+        (
+            "left_seconds",
+            "How long the rest takes; 0 while that is unknown.",
+            progress.seconds_left.unwrap_or(0),
+        ),
+    ] {
+        text.one(&format!("kvorum_catch_up_{name}"), "gauge", help, &value);
     }
 }
 

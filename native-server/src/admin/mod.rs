@@ -16,6 +16,7 @@ mod keyspaces;
 mod metrics;
 mod problems;
 mod refill;
+mod sizes;
 mod slow_log;
 mod spread;
 mod status;
@@ -62,9 +63,10 @@ pub use kv::{BulkReply, ENTRY_KEY_BYTES_MAX, Entry, SIBLING_MAX, read_entries, w
 pub use loss::{DroppedAt, LossPlan};
 pub use page::{PageFiles, set_page};
 pub use problems::Reported;
+pub use sizes::Sizes;
 pub use words::Elements;
 
-use crate::reactor::{AdminCallReceiver, Shared, is_unready};
+use crate::reactor::{AdminCallReceiver, Shared, why_unready};
 use crate::stream::Stream;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -281,7 +283,7 @@ fn percent_decode(text: &str) -> Option<Vec<u8>> {
 }
 
 async fn ready(State(admin): State<Admin>) -> (StatusCode, String) {
-    match is_unready(&admin.shared) {
+    match why_unready(&admin.shared) {
         None => (StatusCode::OK, "ready\n".into()),
         Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")),
     }

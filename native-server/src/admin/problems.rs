@@ -2,7 +2,7 @@
 //! and merges the lists of several members.
 
 use crate::reactor::Shared;
-use kvorum_core::data::{Counters, Snapshot};
+use kvorum_core::data::{Counters, Snapshot, Standing};
 use kvorum_core::lsm::Error as EngineError;
 use kvorum_core::node::{Disk, Facts, Problem, Unanswering, problems};
 use serde::{Deserialize, Serialize};
@@ -57,8 +57,14 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) ->
         left_behind: answers.left_behind,
         reload_failures: crate::reloads::so_far().failures.into_iter().map(|(_, why)| why).collect(),
         is_behind_topology: shared.is_behind.load(Ordering::Relaxed),
+        standing: standing(snapshots),
     };
     problems(shared.clock.now(), view.as_deref(), &facts)
+}
+
+/// What those shards still lack.
+pub fn standing(snapshots: &[Snapshot]) -> Standing {
+    Standing::of_node(snapshots.iter().map(|snapshot| snapshot.counters.standing))
 }
 
 fn disk(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) -> Disk {

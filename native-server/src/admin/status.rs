@@ -3,11 +3,13 @@
 
 use super::Admin;
 use super::problems::{self, Reported};
+use super::sizes::{self, Holding, Sizes};
 use super::usage::Usage;
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::Method;
 use kvorum_core::base::Format;
+use kvorum_core::data::Progress;
 use kvorum_core::message::Protocols;
 use kvorum_core::ring::{ClusterView, Liveness, Topology};
 use serde::{Deserialize, Serialize};
@@ -62,6 +64,11 @@ pub struct Local {
     newest_protocol: Option<u16>,
     #[serde(default)]
     usage: Usage,
+    /// What it holds of each database; builds before protocol 6 do not say it.
+    #[serde(default)]
+    sizes: Sizes,
+    #[serde(default)]
+    progress: Option<Progress>,
     /// Of the trees of the partitions that it holds.
     pub roots: BTreeMap<u16, String>,
 }
@@ -82,6 +89,8 @@ struct Cluster {
     databases: Vec<kvorum_core::ring::Keyspace>,
     /// The numbers of those whose keys share one journal.
     single_databases: Vec<u8>,
+    /// The size of one copy of each, by their numbers. One is left out if none of its owners answers.
+    sizes: Sizes,
     /// The limits of those that have any, by their numbers.
     caches: std::collections::BTreeMap<u8, kvorum_core::ring::CacheLimits>,
     /// It was created with `--mode redis`.
@@ -131,6 +140,8 @@ struct Node {
     free_bytes: Option<u64>,
     #[serde(flatten)]
     usage: Usage,
+    /// How far it has come in a join, a move, a refill or a catch-up.
+    progress: Option<Progress>,
     /// Milliseconds by which its clock is ahead of that of the node that was asked.
     clock_ahead_ms: Option<i64>,
     primaries: usize,
@@ -206,6 +217,8 @@ async fn describe(admin: &Admin, is_brief: bool) -> Local {
         format: Some(Format::LATEST.0),
         newest_protocol: Some(Protocols::ALL.newest),
         usage: Usage::of(admin),
+        sizes: admin.shared.view().map(|view| sizes::held(&view, &snapshots)).unwrap_or_default(),
+        progress: problems::standing(&snapshots).progress,
         roots: BTreeMap::new(),
     };
     for snapshot in snapshots {
@@ -275,6 +288,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             bytes: answer.and_then(|local| local.bytes),
             free_bytes: answer.and_then(|local| local.free_bytes),
             usage: answer.map(|local| local.usage).unwrap_or_default(),
+            progress: answer.and_then(|local| local.progress),
             clock_ahead_ms: clocks.get(&member.id).copied().flatten(),
             primaries: topology.partitions.iter().filter(|p| p.owners.first() == Some(&member.id)).count(),
             replicas: topology.partitions.iter().filter(|p| p.owners.contains(&member.id)).count(),
@@ -285,6 +299,10 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
     let reached = admin.shared.reach.answers(view, std::time::Instant::now());
     let older = [reached.older, reached.left_behind].concat();
     let current = answers.values().filter(|local| older.iter().all(|id| name(*id) != local.name));
+    let holdings = topology.members.iter().filter_map(|member| {
+        let Local { sizes, progress, .. } = answers.get(&member.name)?;
+        Some(Holding { member: member.id, sizes, is_behind: member.refilling || progress.is_some() })
+    });
     Cluster {
         epoch: topology.epoch.0,
         lineage: format!("{:016x}", topology.lineage),
@@ -300,6 +318,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             .filter(|it| view.extension.is_single(it.id))
             .map(|it| it.id.0)
             .collect(),
+        sizes: sizes::of_cluster(view, &holdings.collect::<Vec<_>>()),
         caches: view.extension.settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect(),
         standalone: view.extension.settings.standalone,
         nodes: topology.members.iter().map(node).collect(),

@@ -1,9 +1,10 @@
 //! Follows a change of the members or of a keyspace until it is done, and shows how far it is.
 
 use super::client::{Answer, Client};
-use super::status::{Node, Status};
-use super::{AdminOptions, admin_url, complain};
-use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
+use super::progress::ProgressLine;
+use super::status::{Node, Status, described};
+use super::{AdminOptions, admin_url};
+use kvorum_core::data;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -107,7 +108,7 @@ impl Witnesses {
     ) -> Result<(), String> {
         let (mut state, mut heard, mut was_asked) =
             (RequestState::Open(String::new()), Instant::now(), false);
-        let (bar, mut told, began) = (Bar::new(), String::new(), Instant::now());
+        let (mut line, mut told, began) = (ProgressLine::new(), String::new(), Instant::now());
         loop {
             let is_decided = matches!(state, RequestState::Decided);
             match self.hear(path, is_decided) {
@@ -133,8 +134,10 @@ impl Witnesses {
                 if progress.is_done {
                     return Ok(());
                 }
-                let holds_up =
-                    |code: &str| progress.left > 0 && matches!(code, "loss-not-accepted" | "disk-full");
+                let holds_up = |code: &str| {
+                    progress.left > 0
+                        && matches!(code, "loss-not-accepted" | "disk-full" | "no-room-to-catch-up")
+                };
                 waits_for = match status.problems.iter().find(|problem| holds_up(&problem.code)) {
                     Some(problem) if progress.waits_for.is_empty() => {
                         format!(
@@ -144,7 +147,7 @@ impl Witnesses {
                     }
                     _ => progress.waits_for,
                 };
-                bar.show(status, progress.left);
+                show(&mut line, status, progress.left);
             } else if matches!(state, RequestState::Gone) {
                 return Ok(());
             }
@@ -153,7 +156,7 @@ impl Witnesses {
             }
             if waits_for != told {
                 if !waits_for.is_empty() {
-                    bar.0.suspend(|| complain(&waits_for));
+                    line.say(&waits_for);
                 }
                 told = waits_for;
             }
@@ -235,39 +238,16 @@ struct Progress {
     waits_for: String,
 }
 
-/// Partitions and bytes that are left, and how fast they go.
-struct Bar(ProgressBar);
-
-impl Bar {
-    fn new() -> Bar {
-        let bar = ProgressBar::new(0);
-        let style = "{bar:30} {pos} of {len} partitions  {msg}{elapsed}, {eta} left";
-        if let Ok(style) = ProgressStyle::with_template(style) {
-            bar.set_style(style);
-        }
-        Bar(bar)
-    }
-    fn show(&self, status: &Status, left: u64) {
-        let length = self.0.length().unwrap_or(0).max(left);
-        self.0.set_length(length);
-        self.0.set_position(length - left);
-        // All partitions are about as large.
-        let (mut bytes, mut held) = (0, 0);
-        for node in &status.nodes {
-            if let Some(of_node) = node.bytes {
-                (bytes, held) = (bytes + of_node, held + node.replicas);
-            }
-        }
-        let size = |partitions: u64| HumanBytes(bytes / held.max(1) * partitions);
-        let seconds = self.0.elapsed().as_secs().max(1);
-        let text = format!("about {} left, {}/s  ", size(left), size((length - left) / seconds));
-        self.0.set_message(if bytes > 0 { text } else { String::new() });
-    }
-}
-
-impl Drop for Bar {
-    fn drop(&mut self) {
-        self.0.finish_and_clear();
+/// Shows the bytes that the members have received, and the partitions that are `left`.
+fn show(line: &mut ProgressLine, status: &Status, left: u64) {
+    match status.nodes.iter().map(|node| node.progress).fold(None, data::Progress::sum) {
+        Some(sum) => line.show(
+            sum.done_bytes,
+            sum.total_bytes,
+            format!("{left} partitions to move: {}", described(sum)),
+        ),
+        None if left > 0 => line.show(0, 0, format!("{left} partitions to move")),
+        None => {}
     }
 }
 

@@ -55,7 +55,7 @@ fn check_cluster(first: &AdminOptions, others: &[String]) -> Result<String, Stri
 }
 
 fn check_members(node: &AdminOptions) -> Result<String, String> {
-    let mut members = Client::new(node).get("/status")?.read::<Status>()?.nodes;
+    let Status { nodes: mut members, problems, .. } = Client::new(node).get("/status")?.read()?;
     // Those are being removed, and will not return.
     members.retain(|member| !(member.leaving && member.refilling));
     let missing: Vec<String> = members
@@ -70,7 +70,13 @@ fn check_members(node: &AdminOptions) -> Result<String, String> {
         })
         .collect();
     if missing.is_empty() {
-        return Ok("all members are ready".into());
+        // A node that has never heard another one is ready, so that a start in order can go on.
+        return match problems.iter().find(|problem| problem.code == "member-down") {
+            Some(it) => {
+                Err(format!("not all members hear each other: for {}, {}", it.nodes.join(", "), it.message))
+            }
+            None => Ok("all members are ready".into()),
+        };
     }
     Err(format!(
         "only {} of {} members are ready; bring the others back or remove them before you restart one:{}",

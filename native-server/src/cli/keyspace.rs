@@ -7,13 +7,14 @@ use super::status::{Keyspace, Status, columns};
 use super::{AdminOptions, complain, say};
 use crate::server::{bytes_of, time_of};
 use clap::{Args, Subcommand};
+use indicatif::HumanBytes;
 use kvorum_core::ring::{CacheLimits, EvictionPolicy};
 use serde::Deserialize;
 
 /// What `kvorum keyspace` does.
 #[derive(Debug, Subcommand)]
 pub enum KeyspaceCommand {
-    /// List the keyspaces with their settings
+    /// List the keyspaces with their settings and sizes
     List {
         #[command(flatten)]
         admin: AdminOptions,
@@ -141,14 +142,24 @@ fn list(admin: &AdminOptions) -> Result<String, String> {
         return Err(OLDER.into());
     }
     let limits = if status.caches.is_empty() { "" } else { "LIMITS" };
-    let head = ["KEYSPACE", "MODE", "N", "R", "W", "RESOLVE", "DURABILITY", limits].map(String::from);
+    let nodes = if status.single_databases.is_empty() { "" } else { "NODES" };
+    let head = ["KEYSPACE", "MODE", "N", "R", "W", "RESOLVE", "DURABILITY", limits, "KEYS", "BYTES", nodes]
+        .map(String::from);
     let row = |keyspace: &Keyspace| {
         let Keyspace { id, n, r, w, .. } = keyspace;
         let resolve = if keyspace.is_strong() { "" } else { &keyspace.resolve };
         let [id, n, r, w] = [id, n, r, w].map(u8::to_string);
         let single = if status.single_databases.contains(&keyspace.id) { ",single" } else { "" };
         let limits = status.caches.get(&keyspace.id).copied().map(described).unwrap_or_default();
-        [id, keyspace.mode.clone() + single, n, r, w, resolve.into(), keyspace.durability.clone(), limits]
+        let (keys, bytes, nodes) = match status.sizes.get(&keyspace.id) {
+            Some(size) => {
+                let bytes = size.bytes.map_or_else(|| "-".into(), |bytes| HumanBytes(bytes).to_string());
+                (size.keys.to_string(), bytes, size.nodes.join(" "))
+            }
+            None => ("?".into(), "?".into(), String::new()),
+        };
+        let (mode, durability) = (keyspace.mode.clone() + single, keyspace.durability.clone());
+        [id, mode, n, r, w, resolve.into(), durability, limits, keys, bytes, nodes]
     };
     Ok(columns(std::iter::once(head).chain(status.databases.iter().map(row))))
 }

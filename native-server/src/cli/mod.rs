@@ -23,6 +23,7 @@ mod export;
 mod import;
 mod lanes;
 mod loading;
+mod progress;
 mod redis;
 mod restore;
 

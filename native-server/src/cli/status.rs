@@ -2,12 +2,14 @@
 
 use super::client::{Answer, Client};
 use super::{AdminOptions, DONE, NOT_DONE, complain};
-use crate::admin::Reported;
+use crate::admin::{Reported, Sizes};
 use clap::Args;
-use indicatif::HumanBytes;
+use indicatif::{HumanBytes, HumanDuration};
+use kvorum_core::data::Progress;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::io::Write;
+use std::time::Duration;
 
 /// Flags of `kvorum status`.
 #[derive(Debug, Args)]
@@ -44,6 +46,8 @@ pub struct Status {
     pub databases: Vec<Keyspace>,
     #[serde(default)]
     pub single_databases: Vec<u8>,
+    #[serde(default)]
+    pub sizes: Sizes,
     #[serde(default)]
     pub caches: std::collections::BTreeMap<u8, kvorum_core::ring::CacheLimits>,
     #[serde(default)]
@@ -115,11 +119,11 @@ pub struct Node {
     /// Who is to take its place.
     #[serde(default)]
     pub successor: String,
-    /// What its data takes.
-    #[serde(default)]
-    pub bytes: Option<u64>,
     #[serde(default)]
     free_bytes: Option<u64>,
+    /// How far it has come with the data that it lacks.
+    #[serde(default)]
+    pub progress: Option<Progress>,
     format: Option<u32>,
     newest_protocol: Option<u16>,
     answers: bool,
@@ -241,12 +245,32 @@ fn table(status: &Status) -> String {
     );
     let _ = writeln!(text, "hints waiting for their owners: {}", status.hints);
     let _ = writeln!(text, "{}", versions(status));
+    for (number, size) in status.sizes.iter().filter(|(_, size)| size.keys > 0) {
+        let bytes = size.bytes.map_or_else(String::new, |bytes| format!(", {}", HumanBytes(bytes)));
+        let nodes =
+            if size.nodes.is_empty() { String::new() } else { format!(", on {}", size.nodes.join(" ")) };
+        let _ = writeln!(text, "database {number}: {} keys{bytes}{nodes}", size.keys);
+    }
+    for (name, progress) in status
+        .nodes
+        .iter()
+        .filter_map(|node| Some((&node.name, node.progress.filter(|it| it.total_bytes > 0)?)))
+    {
+        let _ = writeln!(text, "{name} is receiving data: {}", described(progress));
+    }
     for node in status.nodes.iter().filter(|node| node.state != "down") {
         if let Some(why) = &node.why_no_answer {
             let _ = writeln!(text, "no answer from the admin port of {} ({}): {why}", node.name, node.admin);
         }
     }
     text + &problem_lines(status)
+}
+
+/// The bytes that are done, their total, and the time that is left.
+pub fn described(Progress { done_bytes, total_bytes, seconds_left, .. }: Progress) -> String {
+    let left = |seconds| format!(", {} left", HumanDuration(Duration::from_secs(seconds)));
+    let left = seconds_left.map(left).unwrap_or_default();
+    format!("{} of about {}{left}", HumanBytes(done_bytes), HumanBytes(total_bytes))
 }
 
 /// The format of the asked node, the cluster's protocol, and the members that hold up a newer one.

@@ -48,6 +48,7 @@ struct Names {
     redirect: i64,
     /// By topic.
     subscription_counts: [usize; 3],
+    is_monitor: bool,
 }
 
 impl ClientInfo {
@@ -139,6 +140,11 @@ impl ClientInfo {
     pub(super) fn set_subscription_counts(&self, counts: [usize; 3]) {
         self.with(|names| names.subscription_counts = counts);
     }
+
+    pub(super) fn set_monitor(&self, is_monitor: bool) {
+        self.with(|names| names.is_monitor = is_monitor);
+    }
+
     /// Takes the keyspace that it has chosen.
     pub fn set_keyspace(&self, keyspace: KeyspaceId) {
         self.with(|names| names.keyspace = keyspace.0);
@@ -159,8 +165,10 @@ impl ClientInfo {
             keyspace,
             redirect,
             subscription_counts: [sub, psub, ssub],
+            is_monitor,
         } = self.with(|names| names.clone());
-        let flags = [('P', sub + psub + ssub > 0), ('b', self.is_blocked()), ('t', redirect >= 0)];
+        let flags =
+            [('O', is_monitor), ('P', sub + psub + ssub > 0), ('b', self.is_blocked()), ('t', redirect >= 0)];
         let flags: String = flags.into_iter().filter_map(|(flag, is_set)| is_set.then_some(flag)).collect();
         let flags = if flags.is_empty() { "N" } else { &flags };
         format!(

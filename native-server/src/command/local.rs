@@ -98,6 +98,10 @@ pub fn run(
         Verb::Client => return client::client(spec, args, session, node, out),
         Verb::Config => config::config(spec, args, session, node, out)?,
         Verb::SlowLog => node.settings().slow_log.answer(spec, args, out)?,
+        Verb::Monitor => {
+            session.monitor.get_or_insert_with(|| node.settings().monitors.add(&session.info).into());
+            out.ok();
+        }
         Verb::Info => out.verbatim(&info::info(args.from(1), session.keyspace, node)),
         Verb::Command => describe::command(spec, args, out)?,
         Verb::Cluster => cluster::cluster(spec, args, session, node, out)?,

@@ -26,6 +26,8 @@ mod slow_log;
 
 mod hot_keys;
 
+mod monitor;
+
 mod node;
 
 mod session;
@@ -73,6 +75,7 @@ pub use kvorum_core::command::{
 };
 pub use kvorum_core::value::{cursor_of, place_of};
 pub use messages::encode_delivery;
+pub use monitor::Monitors;
 pub use node::{CommandStats, NodeFacts, NodeLoad, NodeSettings, Sentinel};
 pub use plan::Plan;
 pub use scope::scope_of;

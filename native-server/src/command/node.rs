@@ -2,6 +2,7 @@
 //! ask through the trait [`NodeFacts`], so they also work on a node that is still reading its data.
 
 use super::client::ClientInfo;
+use super::monitor::Monitors;
 use super::slow_log::SlowLog;
 use super::table::Row;
 use crate::access::Access;
@@ -49,6 +50,8 @@ pub struct NodeSettings {
     pub tuning: Arc<Tuning>,
     /// Its slow commands.
     pub slow_log: Arc<SlowLog>,
+    /// Its clients that have sent `MONITOR`.
+    pub monitors: Arc<Monitors>,
     /// What its clients subscribe to.
     pub channels: Arc<Channels>,
     /// After so long the others go on without a member that is down; `None`: never.

@@ -9,6 +9,8 @@ pub use tracking::{Tracking, TrackingOptions};
 
 use super::client::ClientInfo;
 use super::copies::LastWrite;
+use super::description::description_of;
+use super::monitor::Monitor;
 use crate::access::{Access, DEFAULT, Login};
 use crate::pubsub::{Subscriptions, Topic};
 use crate::resp::{Protocol, Replies};
@@ -52,6 +54,8 @@ pub struct Session {
     pub node_commands: Option<Box<NodeCommands>>,
     /// Set by `CLIENT TRACKING ON`.
     pub tracking: Option<Box<Tracking>>,
+    /// Set by `MONITOR`.
+    pub monitor: Option<Box<Monitor>>,
     /// Empty only during an `EXEC`.
     subscriptions: Option<Box<Subscriptions>>,
 }
@@ -71,6 +75,7 @@ impl Session {
             multi: Multi::default(),
             node_commands: None,
             tracking: None,
+            monitor: None,
             subscriptions: None,
         };
         session.change_subscriptions(Option::take);
@@ -134,7 +139,7 @@ impl Session {
         self.info.set_user(login.as_ref().map_or(DEFAULT, |login| &login.user.name));
         self.login = login;
     }
-    /// Takes up the present rights of its user. False if the login has ended or has lost a channel, and the connection is to close.
+    /// Takes up the present rights of its user. False if the login has ended or has lost a channel or `MONITOR`, and the connection is to close.
     pub fn refresh(&mut self, access: &Access) -> bool {
         let Some(login) = &self.login else { return true };
         let fresh = access.refresh(login);
@@ -144,7 +149,10 @@ impl Session {
                 let mut names = self.subscriptions().into_iter().flat_map(|all| all.names(topic));
                 names.all(|name| fresh.user.may_use_channel(topic, name))
             };
-            self.is_sentinel || Topic::ALL.into_iter().all(keeps)
+            let may_monitor =
+                || description_of(b"monitor").is_some_and(|it| fresh.user.may_run(it.name, &it.categories));
+            self.is_sentinel
+                || (Topic::ALL.into_iter().all(keeps) && (self.monitor.is_none() || may_monitor()))
         };
         let stays = fresh.as_ref().map_or(login.is_provisional, keeps_channels);
         if fresh != self.login {
@@ -155,6 +163,7 @@ impl Session {
         }
         if !stays {
             self.change_subscriptions(Option::take);
+            self.monitor = None;
         }
         stays
     }

@@ -625,7 +625,8 @@ impl Connection {
     pub fn may_resume(&self) -> bool {
         let is_waiting = self.pipeline.has_unsent_reads()
             || matches!(self.task, TaskState::Paused(_))
-            || self.session.subscriptions().is_some_and(|all| all.next_bytes().is_some());
+            || self.session.subscriptions().is_some_and(|all| all.next_bytes().is_some())
+            || self.session.monitor.as_ref().is_some_and(|monitor| monitor.lines.next_bytes().is_some());
         is_waiting && self.pipeline.backlog() == 0
     }
     /// Whether it has unsent answers or uses the budget.

@@ -58,7 +58,9 @@ impl ControlDriver {
                     match notice {
                         Notice::Refused(why) => shared.fail(refused_by_cluster(&why)),
                         Notice::Left => shared.leave(),
-                        Notice::DataDamaged => shared.has_discarded.store(true, Ordering::Relaxed),
+                        Notice::DataDamaged | Notice::RefillGoesOn => {
+                            shared.has_discarded.store(true, Ordering::Relaxed)
+                        }
                         _ => {}
                     }
                 }

@@ -65,7 +65,7 @@ pub use listeners::Listeners;
 pub use mailbox::{AdminCallReceiver, AdminCallSender, Caller, Calls, ControlStart, Mail, Mailbox};
 pub use pause::{PausedSince, Watch};
 pub use readers::{Readers, ShardTables};
-pub use readiness::is_unready;
+pub use readiness::why_unready;
 pub use shared::{Events, LISTENING, READING, Shared, Stage, ThreadCounters};
 pub use shared_shard::{ShardDriver, ShardMail, SharedShard};
 pub use stats::{Family, Stats};

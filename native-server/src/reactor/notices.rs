@@ -4,9 +4,12 @@
 //! remembers what the log was told about one thing, because a node in trouble notices the same thing thousands of times a
 //! second, and its log has to stay readable.
 
+use indicatif::HumanBytes;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Notice;
+use kvorum_core::data::{Progress, Standing};
 use kvorum_core::lsm::Error as EngineError;
+use kvorum_core::node::CATCHING_UP_SECONDS;
 use kvorum_core::ring::ClusterView;
 use kvorum_core::ring::{Conflict, ConflictKind};
 use kvorum_core::version::{SIBLING_COUNT_MAX, SIBLING_COUNT_WARN};
@@ -77,9 +80,40 @@ pub struct ShardNotices {
     crowding: RateLimit,
     reading: RateLimit,
     refusal: Refusal,
+    /// The latest progress of a catch-up that it was told of.
+    catch_up: Option<Progress>,
+    lacks_room: bool,
 }
 
 impl ShardNotices {
+    /// Logs the beginning and the end of a catch-up that takes a while, and a copy that does not fit.
+    pub fn catches_up(&mut self, shard: usize, standing: &Standing) {
+        let progress = standing.progress.filter(|it| it.seconds >= CATCHING_UP_SECONDS);
+        match (std::mem::replace(&mut self.catch_up, progress), progress) {
+            (None, Some(Progress { database, done_bytes, total_bytes, .. })) => tracing::info!(
+                "shard {shard} is catching up{}: {} of about {} so far; stop no other node until this one is ready",
+                database.map_or_else(String::new, |number| format!(" with database {number}")),
+                HumanBytes(done_bytes),
+                HumanBytes(total_bytes),
+            ),
+            (Some(Progress { done_bytes, seconds, .. }), None) => {
+                tracing::info!(
+                    "shard {shard} has stopped catching up after {seconds} s and {}",
+                    HumanBytes(done_bytes)
+                )
+            }
+            _ => {}
+        }
+        let lacked_room = std::mem::replace(&mut self.lacks_room, standing.no_room.is_some());
+        if let Some(no_room) = standing.no_room.filter(|_| !lacked_room) {
+            tracing::warn!(
+                "a copy of database {} does not fit this node's disk: about {} are missing; see `kvorum status`",
+                no_room.keyspace.0,
+                HumanBytes(no_room.missing_bytes),
+            );
+        }
+    }
+
     /// A read of the disk failed.
     pub fn unreadable(&mut self, now: Micros, error: &EngineError) {
         if self.reading.is_due(now) {
@@ -244,6 +278,13 @@ pub fn log_notice(notice: &Notice, me: &str, view: Option<&ClusterView>) {
             "the data of this node is damaged: it is thrown away, and the other members refill it; if that happens again, replace \
              the disk"
         ),
+        Notice::RefilledForRoom => tracing::warn!(
+            "the disk of this node has no room for a copy beside its old data: that is erased once the other \
+             members have caught up with each other, and they refill this node"
+        ),
+        Notice::RefillGoesOn => {
+            tracing::warn!("the other members go on refilling this node, as before its start")
+        }
         Notice::FolderPutBack(member) => tracing::warn!(
             "the data folder of {} is an old copy, such as a restored snapshot: it does not vote, and keeps its data until \
              enough other members are up to refill it",

@@ -1,12 +1,25 @@
-//! Whether a node is ready, for `/readyz`, and whether it can serve clients, for the Sentinel port.
+//! Whether a node is ready, for `/readyz`, and whether it can serve clients, for the Sentinel port. The core
+//! judges its data and its membership. This file adds the state of the process.
 
 use super::{Shared, SharedShard, Stage};
-use kvorum_core::ring::{Folder, Liveness, View};
+use kvorum_core::node::{self, Links};
+use kvorum_core::ring::{ClusterView, Liveness, View};
 use std::time::Instant;
 
-/// Why the node is not ready, if it is not. Ready is one that can coordinate and whose word counts: whoever replaces nodes one
-/// after the other goes on when this one is, and the next may take the only other copies with it.
-pub fn is_unready(shared: &Shared) -> Option<&'static str> {
+/// Returns why the node is not ready, if it is not. If all members are ready, any one may be stopped.
+pub fn why_unready(shared: &Shared) -> Option<&'static str> {
+    judge(shared, |view, links| node::why_unready(view, links, &shared.standing()))
+}
+
+/// Returns why clients should use another node, if they should.
+pub fn why_unavailable(shared: &Shared) -> Option<&'static str> {
+    judge(shared, node::why_unavailable)
+}
+
+fn judge(
+    shared: &Shared,
+    ask_core: impl FnOnce(&ClusterView, Links) -> Option<&'static str>,
+) -> Option<&'static str> {
     if shared.stage() != Stage::Running {
         return Some("stopping");
     }
@@ -20,35 +33,12 @@ pub fn is_unready(shared: &Shared) -> Option<&'static str> {
     }
     let Some(view) = shared.view() else { return Some("no member of a cluster yet") };
     let answers = shared.reach.answers(&view, Instant::now());
-    match view.folder {
-        Folder::Unchecked => return Some("starting: the other members are checking its data folder"),
-        // A refill or a merge may need the older members, and a rolling update replaces those only while this node is ready.
-        _ if !answers.older.is_empty() => return None,
-        Folder::SecondCluster => return Some("it may be in a second cluster: see `kvorum status`"),
-        Folder::PutBack | Folder::Replaced => {
-            return Some("its data folder is an old copy: see `kvorum status`");
-        }
-        // While a member is missing the merge cannot end, and a start script may wait for this node before it starts that one.
-        Folder::Current if !view.extension.merging.is_empty() && view.missing().next().is_none() => {
-            return Some("merging the partitions from all members");
-        }
-        Folder::Current => {}
-    }
-    match view.topology.member(view.me) {
-        Some(member) if member.refilling => Some(
-            "refilling: its data was lost and is being copied from the other members; until then it does not count toward \
-             quorums",
-        ),
-        Some(member) if member.leaving => {
-            Some("leaving the cluster: it is handing over its data, and exits when that is done")
-        }
-        _ if answers.is_starting => Some("starting: connecting to the other members"),
-        _ if answers.is_unreachable() => Some(
-            "unreachable: other members receive this node's messages but cannot connect to its peer port to reply; check \
-             --advertise, --peer and the firewall",
-        ),
-        _ => None,
-    }
+    let links = Links {
+        is_starting: answers.is_starting,
+        is_unreachable: answers.is_unreachable(),
+        has_older_members: !answers.older.is_empty(),
+    };
+    ask_core(&view, links)
 }
 
 /// Whether the node reaches a majority of the members, itself included. A node that is cut off can only suspect the others.

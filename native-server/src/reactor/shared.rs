@@ -9,7 +9,7 @@ use crate::clock::Clock;
 use crate::command::{ClientInfo, HotKeys, NodeSettings, Row};
 use crate::peer::{AddressBook, Greeting, Reach};
 use kvorum_core::data::Throttle;
-use kvorum_core::data::{Counters, Refusal};
+use kvorum_core::data::{Counters, Refusal, Standing};
 use kvorum_core::ring::{ClusterView, Topology};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -354,5 +354,10 @@ impl Shared {
     /// Counts of each shard, as last published.
     pub fn shard_counters(&self) -> impl Iterator<Item = Counters> + '_ {
         self.shards().iter().map(SharedShard::counters)
+    }
+
+    /// What the shards still lack, as last published.
+    pub fn standing(&self) -> Standing {
+        Standing::of_node(self.shard_counters().map(|counters| counters.standing))
     }
 }

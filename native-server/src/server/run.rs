@@ -26,7 +26,7 @@ use crate::unusable::Unusable;
 use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Config as ControlConfig, Control, Start};
 use kvorum_core::data::{CatchUpLimits, Config as ShardConfig, Input as ShardInput, Shard, peek_kept};
-pub use kvorum_core::data::{CatchUpLimits, KEY_BYTES_MAX, VALUE_BYTES_MAX};
+pub use kvorum_core::data::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
 use kvorum_core::message::Protocols;
 use kvorum_core::storage::Storage;
@@ -328,6 +328,7 @@ fn settings(
         shard_count,
         tuning: Tuning::new(options.tunables(), connections_limit).into(),
         slow_log: Arc::default(),
+        monitors: crate::command::Monitors::new(budget.bytes_max()).into(),
         channels: crate::pubsub::Channels::new(budget.bytes_max()).into(),
         away_max: options.away_max.0,
         zone: options.zone.clone(),

@@ -59,6 +59,8 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("folder-put-back", "critical", "KvorumCriticalProblem"),
     ("older-member", "critical", "KvorumCriticalProblem"),
     ("reload-failed", "warning", "KvorumProblem"),
+    ("catching-up", "warning", "KvorumCatchUpStalled"),
+    ("no-room-to-catch-up", "critical", "KvorumCriticalProblem"),
 ];
 
 /// The first scrape that contains all these texts, with the series `up` that Prometheus adds.
@@ -161,6 +163,13 @@ fn each_alert_fires_for_its_failure_and_none_for_a_healthy_node() {
     ]);
     // A move that makes progress and mistakes of clients are no reason for an alert.
     cases.push(case(&healthy, Some(("kvorum_ring_moving_partitions", "500-1")), &[]));
+    let copying =
+        healthy.replace("kvorum_ring_moving_partitions 0", "kvorum_ring_moving_partitions 5").replace(
+            "{code=\"catching-up\",severity=\"warning\"} 0",
+            "{code=\"catching-up\",severity=\"warning\"} 1",
+        );
+    cases.push(case(&copying, None, &["KvorumMoveStalled", "KvorumCatchUpStalled"]));
+    cases.push(case(&copying, Some(("kvorum_catch_up_done_bytes", "0+1000000")), &[]));
     cases.push(case(&healthy, Some(("kvorum_replies_refused_total{code=\"ERR\"", "0+60")), &[]));
 
     let rules = root().join("deploy/alerts.yaml");

@@ -170,7 +170,7 @@ fn write_section(
         }
         "cluster" => line("cluster_enabled", &u8::from(is_cluster)),
         "keyspace" => {
-            for (KeyspaceId(id), KeyCount { keys, expiring, expiring_ms }) in &load.keyspaces {
+            for (KeyspaceId(id), KeyCount { keys, expiring, expiring_ms, .. }) in &load.keyspaces {
                 if *keys > 0 {
                     let (expires, avg_ttl) = (expiring.min(keys), expiring_ms / expiring.max(&1));
                     line(

@@ -12,7 +12,7 @@ use crate::reactor::connection::{
 };
 use crate::reactor::context::Context;
 use crate::reactor::large::{LargeWrites, large_bytes};
-use crate::reactor::mailbox::Caller;
+use crate::reactor::mailbox::{Caller, Mail};
 use crate::reactor::read_turns::Reader;
 use crate::reactor::shared::bump;
 use crate::reactor::stats::{Family, Stats};
@@ -178,6 +178,9 @@ impl Dispatcher {
                 note_write(cx, connection, None);
             }
             connection.latest.set(Some(command), args);
+            if !cx.shared.settings.monitors.is_empty() {
+                show_to_monitors(cx, &connection.session, command, args);
+            }
             return self.ask_or_defer(cx, connection, op, answer);
         }
         // What was published before the command comes before its answer.
@@ -195,6 +198,12 @@ impl Dispatcher {
                 let row = command.map(|command| command.spec().row_for(args.get(1)));
                 if row.is_some() || !session.is_sentinel() {
                     cx.counters.count_command(row, args.len(), out.error_at(begin));
+                }
+                // A command that is refused may be a mistyped one with a password.
+                if !cx.shared.settings.monitors.is_empty()
+                    && let Some(command) = command.filter(|_| out.error_at(begin).is_none())
+                {
+                    show_to_monitors(cx, session, command, args);
                 }
                 ((command, row), what)
             });
@@ -334,6 +343,16 @@ fn note_write(cx: &Context<'_>, connection: &mut Connection, votes: Option<u8>) 
     session.last_write.has_failed &= connection.pipeline.count() > 0;
     if let Some(view) = &cx.view {
         session.last_write.begin(&view.topology, session.keyspace, votes);
+    }
+}
+
+#[cold]
+fn show_to_monitors(cx: &Context<'_>, session: &Session, command: CommandId, args: Args<'_>) {
+    if !session.is_sentinel() {
+        let (shared, sender) = (cx.shared, (session.keyspace, session.info.addr));
+        shared.settings.monitors.show((command.spec(), args), sender, cx.now.wall, |monitor| {
+            shared.mailboxes[monitor.thread].send(Mail::Messages(monitor));
+        });
     }
 }
 

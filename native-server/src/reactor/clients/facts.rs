@@ -5,7 +5,7 @@ use crate::command::{
     ClientInfo, CommandStats, Interruption, NodeFacts, NodeLoad, NodeSettings, Row, Scripts,
 };
 use crate::reactor::context::Context;
-use crate::reactor::readiness::{has_majority, is_unready};
+use crate::reactor::readiness::{has_majority, why_unavailable};
 use crate::reactor::{Mail, SharedShard};
 use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ impl NodeFacts for Context<'_> {
     }
     fn why_unavailable(&self) -> Option<&'static str> {
         let is_cut_off = !self.view.as_ref().is_some_and(|view| has_majority(view));
-        is_unready(self.shared).or(is_cut_off.then_some("this node reaches no majority of the members"))
+        why_unavailable(self.shared).or(is_cut_off.then_some("this node reaches no majority of the members"))
     }
     fn now_us(&self) -> u64 {
         self.shared.clock.now().wall.0

@@ -13,6 +13,9 @@ impl Dispatcher {
             super::invalidations::deliver(cx, connection);
             self.dirty.add(connection.place());
         }
+        if connection.session.monitor.is_some() {
+            self.deliver_lines(cx, connection);
+        }
         let next_bytes = |connection: &Connection| connection.session.subscriptions()?.next_bytes();
         while let Some(bytes) = next_bytes(connection).filter(|bytes| connection.make_room(*bytes, true)) {
             if let Some(delivery) = connection.session.subscriptions().and_then(|all| all.take()) {
@@ -38,5 +41,26 @@ impl Dispatcher {
         }
         connection.session.change_subscriptions(Option::take);
         self.abort(connection);
+    }
+
+    /// The same for the lines of `MONITOR`.
+    #[cold]
+    fn deliver_lines(&mut self, cx: &Context<'_>, connection: &mut Connection) {
+        let next_bytes = |connection: &Connection| connection.session.monitor.as_ref()?.lines.next_bytes();
+        while let Some(bytes) = next_bytes(connection).filter(|bytes| connection.make_room(*bytes, true)) {
+            if let Some(delivery) = connection.session.monitor.as_ref().and_then(|it| it.lines.take()) {
+                let line = String::from_utf8_lossy(&delivery.publication().payload);
+                connection.pipeline.push_message(connection.session.protocol, bytes, |out| out.simple(&line));
+                self.dirty.add(connection.place());
+            }
+        }
+        if connection.session.monitor.take_if(|monitor| monitor.lines.loss().is_some()).is_some() {
+            tracing::warn!(
+                "monitor {} is cut off: it does not read fast enough",
+                connection.session.info.addr
+            );
+            cx.shared.settings.budget.count_cut_off();
+            self.abort(connection);
+        }
     }
 }
