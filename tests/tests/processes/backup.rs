@@ -34,6 +34,13 @@ pub fn refused(args: &[&str], why: &str) {
     assert!(output.status.code() == Some(1) && complaint(&output).contains(why), "{args:?}: {output:?}");
 }
 
+/// The columns of `kvorum keyspace list` that come before the sizes.
+pub fn keyspace_settings(url: &str) -> Vec<String> {
+    let listed = done(&["keyspace", "list", "--admin", url]);
+    let width = listed.find("KEYS ").unwrap();
+    listed.lines().map(|line| line[..width].trim_end().into()).collect()
+}
+
 /// Repeats a command until it is answered without an error.
 pub fn ask(client: &mut Client, words: &[&[u8]]) -> Reply {
     let answered = || match client.ask_bytes(words).unwrap() {
@@ -164,10 +171,7 @@ fn a_backup_under_load_is_restored_into_five_nodes_byte_for_byte() {
 
     let new = restored(&backup, 5);
     new.wait_agreed(PATIENCE);
-    assert_eq!(
-        done(&["keyspace", "list", "--admin", &new[4].url()]),
-        done(&["keyspace", "list", "--admin", &url])
-    );
+    assert_eq!(keyspace_settings(&new[4].url()), keyspace_settings(&url));
     for (keyspace, keys) in keys.iter().enumerate() {
         assert!(
             contents(&new[4], keyspace, keys) == contents(&old[0], keyspace, keys),

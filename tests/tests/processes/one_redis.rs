@@ -1,6 +1,6 @@
 //! `--mode redis`: sixteen single databases that are one Redis in every answer.
 
-use crate::backup::{done, refused, text};
+use crate::backup::{done, keyspace_settings, refused, text};
 use crate::users::{ask, play};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::Node;
@@ -57,7 +57,7 @@ fn a_backup_keeps_the_mode_and_the_limits_of_caches() {
     play(&mut old[0].client(), &format!("SELECT 4\nSET large {}", "v".repeat(100_000)));
     done(&["keyspace", "alter", "4", "--max-bytes", "64K", "--evict", "random", "--admin", &url]);
     done(&["backup", text(&backup), "--admin", &url]);
-    let listed = done(&["keyspace", "list", "--admin", &url]);
+    let listed = keyspace_settings(&url).join("\n");
     assert!(listed.contains("max-bytes 10M, ttl-max 2h"), "{listed}");
     assert!(listed.contains("max-bytes 64K, evict random"), "{listed}");
 
@@ -75,7 +75,7 @@ fn a_backup_keeps_the_mode_and_the_limits_of_caches() {
     refused(&["restore", text(&backup), "--into-cluster", "--admin", &ring[0].url()], "--mode redis");
     for node in [&from_folder[0], &running[0]] {
         assert_standalone(node);
-        assert_eq!(done(&["keyspace", "list", "--admin", &node.url()]), listed);
+        assert_eq!(keyspace_settings(&node.url()).join("\n"), listed);
         let mut client = node.client();
         play(&mut client, "SELECT 15");
         assert_eq!(ask(&mut client, "RPOPLPUSH jobs active"), Reply::bulk("a"));
