@@ -2,7 +2,9 @@
 
 mod collect;
 mod journal;
+mod meter;
 mod overlay;
+mod spool;
 
 use super::client::Client;
 use super::{AdminOptions, DONE, PARTLY, complain, say};
@@ -12,8 +14,8 @@ use crate::backup::{Backup, Entry, Manifest, Streaming, Unfinished, local_folder
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use collect::{Collector, Members};
-use indicatif::{ProgressBar, ProgressFinish};
 use kvorum_core::base::PartitionId;
+use meter::Meter;
 use rustix::fs::FileType;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
@@ -113,33 +115,39 @@ fn back_up(place: &Path, client: &Client) -> Result<Manifest, String> {
     manifest.set_extension(&collector.extension());
     if place == Path::new(STDOUT) {
         let mut stream = Streaming::begin(std::io::stdout().lock(), manifest)?;
-        collect(&mut collector, &mut |entry| stream.push(entry))?;
+        collect(&mut collector, &std::env::temp_dir(), &mut |entry| stream.push(entry))?;
         stream.manifest.without = collector.without;
         stream.manifest.at_risk = collector.at_risk;
         return stream.finish();
     }
     let mut folder = Unfinished::create(place, manifest)?;
-    collect(&mut collector, &mut |entry| folder.push(entry))?;
+    collect(&mut collector, place, &mut |entry| folder.push(entry))?;
     folder.manifest.without = collector.without;
     folder.manifest.at_risk = collector.at_risk;
     folder.finish()
 }
 
+/// Passes on all entries. Temporary files go into `folder`.
 fn collect(
     collector: &mut Collector<'_, Client>,
+    folder: &Path,
     push: &mut dyn FnMut(&Entry) -> Result<(), String>,
 ) -> Result<(), String> {
     let count = collector.topology().partition_count();
-    let bar = ProgressBar::new(u64::from(count)).with_finish(ProgressFinish::AndClear);
+    let mut meter = Meter::new(count);
+    let mut push = |entry: &Entry, meter: &mut Meter| {
+        meter.on_written(entry.key.len() + entry.stored.len());
+        push(entry)
+    };
     for partition in (0..count).map(PartitionId) {
+        meter.on_partition(partition);
         let mut from = Cursor::default();
         while from < Cursor::END {
             let (entries, next) = collector.read(partition, from)?;
-            entries.iter().try_for_each(&mut *push)?;
+            entries.iter().try_for_each(|entry| push(entry, &mut meter))?;
             from = next;
         }
-        collector.read_journals(partition, push)?;
-        bar.inc(1);
+        collector.read_journals(partition, folder, &mut meter, &mut push)?;
     }
     Ok(())
 }

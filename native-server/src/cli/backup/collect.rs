@@ -10,23 +10,29 @@
 //!
 //! While a loss is not accepted, rule 1 may be beyond reach. Then it reads what is left, and names the partitions at risk.
 
-use super::journal::read_records;
+use super::journal::{JournalReader, Unusable};
+use super::meter::Meter;
 use super::overlay::Overlay;
 use crate::backup::Entry;
 use crate::backup::wire::JournalQuery;
 use crate::backup::wire::{Cursor, Page, PageQuery, Survey};
 use kvorum_core::base::{KeyspaceId, MemberId, PartitionId, ShardIndex, Writer, to_hex};
-use kvorum_core::data::{BackupCopies, BackupKey, JournalBackup};
+use kvorum_core::data::{BackupCopies, BackupKey, JournalBackup, JournalId};
 use kvorum_core::message::{JournalPage, StepId};
 use kvorum_core::ring::{Extension, Keyspace, Member, Mode, PartitionState, Settings, Topology};
 use kvorum_core::version::Hlc;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// How long a backup that has begun waits for members that it needs: enough for a restart.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// The pause between two tries.
 const PAUSE: Duration = Duration::from_millis(200);
+/// How often the other owners of a journal are told to keep its steps. They do so for longer than [`PATIENCE`].
+const PIN_EVERY: Duration = Duration::from_secs(5);
+/// A journal is begun again so often, if no owner has kept the steps that were decided while it was read.
+const RESTART_COUNT_MAX: u32 = 3;
 /// Most requests at a time.
 const REQUEST_COUNT_MAX: usize = 16;
 
@@ -219,25 +225,25 @@ impl<'a, M: Members> Collector<'a, M> {
         Ok((entries, next))
     }
     /// After the last [`Collector::read`] of a partition: passes on the live keys of its journals, and their elements.
+    /// Temporary files go into `folder`.
     pub fn read_journals(
         &mut self,
         partition: PartitionId,
-        push: &mut dyn FnMut(&Entry) -> Result<(), String>,
+        folder: &Path,
+        meter: &mut Meter,
+        push: &mut dyn FnMut(&Entry, &mut Meter) -> Result<(), String>,
     ) -> Result<(), String> {
         let mut keyspaces: Vec<KeyspaceId> = self.journals.keys().copied().collect();
         keyspaces.retain(|id| self.keyspaces.iter().any(|known| known.id == *id));
         for keyspace in keyspaces {
-            let mut is_first = true;
-            let records = self.patiently(|collector| {
-                if !std::mem::take(&mut is_first) {
-                    let pages = collector.pages(partition, Cursor::LAST)?;
-                    collector.note_journals(partition, &pages);
-                }
-                collector.journal(partition, keyspace)
+            let records = self.journal(JournalId { partition, keyspace }, folder, meter).map_err(|why| {
+                format!("partition {} of keyspace {} cannot be read: {why}", partition.0, keyspace.0)
             })?;
             let mut backup = JournalBackup::new(partition, self.began_ms);
             let mut pass_on = |entry: Result<Option<_>, _>| match entry {
-                Ok(entry) => entry.map_or(Ok(()), |(key, stored)| push(&Entry { keyspace, key, stored })),
+                Ok(entry) => {
+                    entry.map_or(Ok(()), |(key, stored)| push(&Entry { keyspace, key, stored }, meter))
+                }
                 Err(error) => Err(format!(
                     "a key of keyspace {} in partition {} cannot be read: {error}",
                     keyspace.0, partition.0
@@ -274,31 +280,113 @@ impl<'a, M: Members> Collector<'a, M> {
             self.journals.extend(top.zip(best).map(|found| (keyspace, found)));
         }
     }
-    fn journal(&self, partition: PartitionId, keyspace: KeyspaceId) -> Result<Overlay, String> {
-        let (through, owner) = self.journals[&keyspace];
-        let owner = self.cluster.topology.member(owner).ok_or("an owner has left")?;
-        let mut fetch = |from: StepId, cursor: Option<&[u8]>| {
-            let mut step = Vec::new();
-            from.encode(&mut Writer(&mut step));
-            let (from, cursor) = (to_hex(&step), cursor.map(to_hex));
-            self.members.journal_page(
-                &owner.name,
-                &JournalQuery {
-                    store: owner.store,
-                    partition: partition.0,
-                    keyspace: keyspace.0,
-                    from,
-                    cursor,
-                },
-            )
-        };
-        read_records(&mut fetch, through).map_err(|why| {
-            format!(
-                "partition {} of keyspace {} cannot be read from {}: {why}",
-                partition.0, keyspace.0, owner.name
-            )
-        })
+
+    /// Reads a journal. The patience counts from its last page.
+    fn journal<'f>(
+        &mut self,
+        id: JournalId,
+        folder: &'f Path,
+        meter: &mut Meter,
+    ) -> Result<Overlay<'f>, String> {
+        let through = self.journals[&id.keyspace].0;
+        let (mut reader, mut restart_count) = (JournalReader::new(folder, through), 0);
+        let mut pin_at = Instant::now() + PAUSE;
+        while reader.request().is_some() {
+            let (mut is_first, mut is_lacking) = (true, false);
+            let page = self.patiently(|collector| {
+                if !std::mem::take(&mut is_first) {
+                    let pages = collector.pages(id.partition, Cursor::LAST)?;
+                    collector.note_journals(id.partition, &pages);
+                }
+                collector.journal_page(id, &mut reader, &mut is_lacking)
+            });
+            match page {
+                Ok(Ok(())) => meter.on_read(id.keyspace, reader.progress()),
+                Ok(Err(Unusable::Fatal(why))) => return Err(why),
+                Err(why) if !is_lacking => return Err(why),
+                _ if restart_count == RESTART_COUNT_MAX => {
+                    return Err("its owners do not keep the steps that are decided while it is read; are their disks low?".into());
+                }
+                _ => (reader, restart_count) = (JournalReader::new(folder, through), restart_count + 1),
+            }
+            if let Some(applied) = reader.applied().filter(|_| pin_at <= Instant::now()) {
+                self.pin_steps(id, applied);
+                pin_at = Instant::now() + PIN_EVERY;
+            }
+        }
+        Ok(reader.finish())
     }
+
+    /// Gets the next page from the owner that sent the last one, or else from another. `Err` if waiting may help.
+    /// Sets `is_lacking` if an owner cannot continue what was read.
+    fn journal_page(
+        &mut self,
+        id: JournalId,
+        reader: &mut JournalReader<'_>,
+        is_lacking: &mut bool,
+    ) -> Result<Result<(), Unusable>, String> {
+        let ((through, source), has_begun) = (self.journals[&id.keyspace], reader.applied().is_some());
+        // Only one owner may have the branch of a fork that counts. Later pages must follow from the first.
+        let others = self.owners(id).into_iter().filter(|owner| has_begun && *owner != source);
+        let mut failure = None;
+        for owner in [source].into_iter().chain(others) {
+            let (from, cursor) = reader.request().expect("a reader that has all is not asked");
+            match self.ask_owner(owner, id, from, cursor).map(|page| reader.on_page(page)) {
+                Ok(Err(Unusable::Lacking)) if has_begun => *is_lacking = true,
+                Ok(Err(Unusable::Lacking)) => {
+                    failure = Some("no owner that answers has applied all of its steps".into())
+                }
+                Ok(taken) => {
+                    self.journals.insert(id.keyspace, (through, owner));
+                    return Ok(taken);
+                }
+                Err(why) => failure = Some(why),
+            }
+        }
+        failure.map_or(Ok(Err(Unusable::Lacking)), Err)
+    }
+
+    /// Has the other owners keep the steps after `applied`, so that any of them can take over.
+    fn pin_steps(&mut self, id: JournalId, applied: StepId) {
+        let source = self.journals[&id.keyspace].1;
+        for owner in self.owners(id).into_iter().filter(|owner| *owner != source) {
+            if !self.cluster.missing.contains_key(&owner)
+                && let Err(why) = self.ask_owner(owner, id, applied, None)
+            {
+                self.cluster.missing.insert(owner, why);
+            }
+        }
+    }
+
+    /// Returns the owners of a journal, those that were missing last.
+    fn owners(&self, id: JournalId) -> Vec<MemberId> {
+        let mut owners =
+            self.topology().partition(id.partition).map(|it| it.owners.clone()).unwrap_or_default();
+        owners.sort_by_key(|owner| self.cluster.missing.contains_key(owner));
+        owners
+    }
+
+    fn ask_owner(
+        &self,
+        owner: MemberId,
+        id: JournalId,
+        from: StepId,
+        cursor: Option<&[u8]>,
+    ) -> Result<Option<JournalPage>, String> {
+        let Member { name, store, .. } = self.topology().member(owner).ok_or("an owner has left")?;
+        let mut step = Vec::new();
+        from.encode(&mut Writer(&mut step));
+        let (partition, keyspace) = (id.partition.0, id.keyspace.0);
+        let query = JournalQuery {
+            store: *store,
+            partition,
+            keyspace,
+            from: to_hex(&step),
+            cursor: cursor.map(to_hex),
+        };
+        self.members.journal_page(name, &query).map_err(|why| format!("{name}: {why}"))
+    }
+
     /// Tries again, with a new survey, for as long as a restart may take.
     fn patiently<T>(&mut self, mut attempt: impl FnMut(&mut Self) -> Result<T, String>) -> Result<T, String> {
         let mut first_failure = None;

@@ -1,28 +1,32 @@
 //! The records of a journal while a backup reads it: pages in the order of their keys, and above them what steps have changed meanwhile.
 //! Both move to temporary files when they grow, so neither the size of a journal nor the load on it decides the memory that is needed.
 
+use super::spool::Spool;
 use crate::backup::keys::{Entry, KeysWriter, Seal, read_block};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::value::Span;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
-use std::io::Seek;
-use tempfile::SpooledTempFile;
+use std::path::Path;
 
 /// What a change takes in memory beside its bytes.
 const CHANGE_BYTES: usize = 128;
+/// The least size of a file of pages. A run of changes has one file.
+const PAGES_FILE_BYTES: u64 = 4 << 20;
 /// An entry of a run has no keyspace, so that field says whether it is a deletion.
 const PRESENT: KeyspaceId = KeyspaceId(0);
 const DELETED: KeyspaceId = KeyspaceId(1);
 
 /// Records and deletions in the order of their keys.
-type Run = KeysWriter<SpooledTempFile>;
+type Run<'a> = KeysWriter<Spool<'a>>;
 
 /// See the module.
-pub struct Overlay {
+pub struct Overlay<'a> {
+    /// Of the temporary files.
+    folder: &'a Path,
     /// The pages, and then changes that were moved out of memory, oldest first.
-    runs: Vec<Run>,
+    runs: Vec<Run<'a>>,
     /// The newest changes; `None` deletes.
     changes: BTreeMap<Bytes, Option<Bytes>>,
     change_bytes: usize,
@@ -31,15 +35,22 @@ pub struct Overlay {
     memory_bytes_max: usize,
 }
 
-impl Overlay {
+impl<'a> Overlay<'a> {
     /// One that keeps about so many bytes of pages in memory, and as many of changes.
-    pub fn new(memory_bytes_max: usize) -> Overlay {
-        let runs = vec![KeysWriter::new(SpooledTempFile::new(memory_bytes_max))];
-        Overlay { runs, changes: BTreeMap::new(), change_bytes: 0, removed: Vec::new(), memory_bytes_max }
+    pub fn new(folder: &'a Path, memory_bytes_max: usize) -> Overlay<'a> {
+        let runs = vec![KeysWriter::new(Spool::new(folder, memory_bytes_max, PAGES_FILE_BYTES))];
+        Overlay {
+            folder,
+            runs,
+            changes: BTreeMap::new(),
+            change_bytes: 0,
+            removed: Vec::new(),
+            memory_bytes_max,
+        }
     }
     /// Adds a record of a page. Its key is above those of the earlier ones. All changes count as later, also those that came before it.
     pub fn push_page_record(&mut self, key: Bytes, record: Bytes) -> Result<(), String> {
-        self.runs[0].push(&Entry { keyspace: PRESENT, key, stored: record }).map_err(cannot_keep)
+        self.runs[0].push(&Entry { keyspace: PRESENT, key, stored: record }).map_err(cannot_keep(self.folder))
     }
     /// Deletes the records of a span.
     pub fn remove(&mut self, span: &Span) {
@@ -59,12 +70,13 @@ impl Overlay {
         if self.change_bytes > self.memory_bytes_max { self.end_run(0) } else { Ok(()) }
     }
     fn end_run(&mut self, memory_bytes_max: usize) -> Result<(), String> {
-        let mut run = KeysWriter::new(SpooledTempFile::new(memory_bytes_max));
+        let mut run = KeysWriter::new(Spool::new(self.folder, memory_bytes_max, u64::MAX));
         for (key, record) in std::mem::take(&mut self.changes) {
             let keyspace = if record.is_some() { PRESENT } else { DELETED };
-            run.push(&Entry { keyspace, key, stored: record.unwrap_or_default() }).map_err(cannot_keep)?;
+            run.push(&Entry { keyspace, key, stored: record.unwrap_or_default() })
+                .map_err(cannot_keep(self.folder))?;
         }
-        run.end_block().map_err(cannot_keep)?;
+        run.end_block().map_err(cannot_keep(self.folder))?;
         self.runs.push(run);
         self.change_bytes = 0;
         Ok(())
@@ -75,7 +87,8 @@ impl Overlay {
         visit: &mut dyn FnMut(&Bytes, &Bytes) -> Result<(), String>,
     ) -> Result<(), String> {
         self.end_run(self.memory_bytes_max)?;
-        let mut runs = self.runs.into_iter().map(RunReader::of).collect::<Result<Vec<_>, _>>()?;
+        let runs = self.runs.into_iter().map(RunReader::of).collect::<Result<Vec<_>, _>>();
+        let mut runs = runs.map_err(cannot_keep(self.folder))?;
         // The least key comes first, and of equal ones that of the newest run.
         let mut heads = BinaryHeap::new();
         for (index, run) in runs.iter_mut().enumerate() {
@@ -104,17 +117,17 @@ impl Overlay {
 }
 
 /// Reads a run block by block.
-struct RunReader {
-    file: SpooledTempFile,
+struct RunReader<'a> {
+    file: Spool<'a>,
     read: Seal,
     end: Seal,
     block: std::vec::IntoIter<Entry>,
 }
 
-impl RunReader {
-    fn of(mut run: Run) -> Result<RunReader, String> {
-        let end = run.end_block().map_err(cannot_keep)?;
-        run.out.rewind().map_err(cannot_keep)?;
+impl RunReader<'_> {
+    fn of(mut run: Run<'_>) -> std::io::Result<RunReader<'_>> {
+        let end = run.end_block()?;
+        run.out.rewind()?;
         Ok(RunReader { file: run.out, read: Seal::default(), end, block: Default::default() })
     }
     fn next(&mut self) -> Result<Option<(Bytes, Option<Bytes>)>, String> {
@@ -129,8 +142,8 @@ fn bytes_of(key: &[u8], record: Option<&[u8]>) -> usize {
     CHANGE_BYTES + key.len() + record.map_or(0, <[u8]>::len)
 }
 
-fn cannot_keep(error: std::io::Error) -> String {
-    format!("cannot use a temporary file in {}: {error}", std::env::temp_dir().display())
+fn cannot_keep(folder: &Path) -> impl Fn(std::io::Error) -> String {
+    move |error| format!("cannot use a temporary file in {}: {error}", folder.display())
 }
 
 #[cfg(test)]
@@ -145,7 +158,8 @@ mod tests {
         ) {
             let one = |byte: u8| Bytes::from(vec![byte]);
             let mut plain: BTreeMap<Bytes, Bytes> = (0..20).map(|key| (one(2 * key), one(0))).collect();
-            let (pages, mut overlay) = (plain.clone(), Overlay::new(memory_bytes_max));
+            let folder = std::env::temp_dir();
+            let (pages, mut overlay) = (plain.clone(), Overlay::new(&folder, memory_bytes_max));
             for (value, (key, what)) in (1..).zip(changes) {
                 match what {
                     0..12 => {
