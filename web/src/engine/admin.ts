@@ -1,6 +1,6 @@
 /** The routes of the serving node that the Overview and the Keys view use; docs/page-routes.md describes them. */
 import { isRecord } from "./json.ts";
-import { type Read, amount, flag, list, maybe, object, oneOf, orNull, text } from "./readers.ts";
+import { type Read, amount, entries, flag, list, maybe, object, oneOf, orNull, text } from "./readers.ts";
 import { type Word, percentEncoded } from "./words.ts";
 
 export type { Word };
@@ -38,6 +38,16 @@ export interface Member {
   /** 100 is one core. */
   cpu_percent: number | null;
   clients: number | null;
+  /** How far it has come in a join, a move, a refill or a catch-up. */
+  progress: { done_bytes: number; total_bytes: number; seconds_left: number | null } | null;
+}
+
+export interface DatabaseSize {
+  keys: number;
+  /** Only strong databases count them. */
+  bytes: number | null;
+  /** The owners of a single database. */
+  nodes?: string[];
 }
 
 export interface ClusterStatus {
@@ -46,6 +56,8 @@ export interface ClusterStatus {
   problems: { code: string; severity: string; message: string; next_step: string; nodes: string[] }[];
   /** These are missing until the node is a member. */
   databases?: { id: number; mode: string; w: number }[];
+  /** By the numbers of the databases. */
+  sizes?: [string, DatabaseSize][];
   partition_count?: number;
   moving?: number;
 }
@@ -120,9 +132,11 @@ const clusterStatus = object<ClusterStatus>({
     name: text, state: oneOf(["up", "suspect", "down"]), admin: text, zone: text, version: orNull(text), answers: flag, refilling: flag,
     leaving: flag, away: flag, refusing: orNull(text), keys: count, bytes: count, free_bytes: count, replicas: amount,
     memory_bytes: count, cpu_percent: count, clients: count,
+    progress: orNull(object<NonNullable<Member["progress"]>>({ done_bytes: amount, total_bytes: amount, seconds_left: count })),
   })),
   problems: list(object<Item<ClusterStatus["problems"]>>({ code: text, severity: text, message: text, next_step: text, nodes: names })),
   databases: maybe(list(object<Item<ClusterStatus["databases"]>>({ id: amount, mode: text, w: amount }))),
+  sizes: maybe(entries(object<DatabaseSize>({ keys: amount, bytes: count, nodes: maybe(names) }))),
   partition_count: maybe(amount),
   moving: maybe(amount),
 });

@@ -32,6 +32,14 @@ export function list<T>(read: Read<T>): Read<T[]> {
       : malformed(path, "list");
 }
 
+/** The fields of an object whose names are not known beforehand. */
+export function entries<T>(read: Read<T>): Read<[string, T][]> {
+  return (value, path) =>
+    isRecord(value)
+      ? Object.entries(value).map(([name, item]) => [name, read(item, `${path}.${name}`)])
+      : malformed(path, "object");
+}
+
 export function oneOf<T extends string>(choices: readonly T[]): Read<T> {
   return (value, path) => choices.find((choice) => choice === value) ?? malformed(path, `${choices.join(" or ")}`);
 }

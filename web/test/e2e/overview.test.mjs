@@ -69,6 +69,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await isHealthy(page);
     assert.equal(await page.locator("[data-member]").count(), 3);
     await page.locator("[data-member=n3]", { hasText: /n3\s*up\s*–\s*\d+\.\d+\.\d+\s*1\s*[\d.]+ \w*B\s*[\d.]+ MiB\s*[\d.]+ MiB\s*[\d.]+ %\s*\d+/ }).waitFor();
+    await page.locator('[data-database="0"]', { hasText: /^\s*0\s*1\s*–/ }).waitFor();
     await page.locator("[data-chart=time]", { hasText: /peak: [≤>] [\d.]+ m?s/ }).waitFor();
     await page.locator("[data-chart=requests]", { hasText: /peak: [1-9]/ }).waitFor();
     await page.locator("[data-chart=time] [data-axis=y]", { hasText: /^0≤ [\d.]+ ms/ }).waitFor();

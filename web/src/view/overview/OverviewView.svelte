@@ -5,6 +5,7 @@
   import type { Overview } from "../../model/overview/overview.svelte.ts";
   import { HEALTH_MARKS } from "../live/health.ts";
   import Icon from "../parts/Icon.svelte";
+  import Databases from "./Databases.svelte";
   import Failed from "./Failed.svelte";
   import Load from "./Load.svelte";
   import Members from "./Members.svelte";
@@ -53,6 +54,7 @@
   </section>
   <Moves {cluster} />
   <Members members={cluster.nodes} />
+  <Databases sizes={cluster.sizes ?? []} />
   <Load history={overview.history} />
   <SlowCommands log={overview.slowLog} />
 {/if}
