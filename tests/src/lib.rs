@@ -15,6 +15,7 @@ pub mod load;
 pub mod wait;
 
 pub mod burst;
+pub mod dataset;
 pub mod folders;
 pub mod network;
 
