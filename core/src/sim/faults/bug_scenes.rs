@@ -4,8 +4,9 @@
 use super::hazards::Hazard;
 use super::nemesis::{Aim, aimed_script, usual_script};
 use crate::base::{Bug, Micros, Sabotage};
+use crate::message::Protocols;
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, Habit, Script, Strain};
+use crate::sim::script::{Action, Habit, Line, NodeIndex, Script, Strain};
 use crate::sim::verdict::checker_of;
 use crate::version::Resolve;
 use alloc::vec::Vec;
@@ -48,6 +49,15 @@ fn without_catching_up(mut script: Script) -> Script {
     script
 }
 
+/// All nodes stay at the protocol before learners. A learner has nearly always got the steps that it would inherit.
+fn without_learners(options: &Options, mut script: Script) -> Script {
+    for node in (0..options.node_count()).map(NodeIndex) {
+        let action = Action::Strain(Strain::Protocol(node, Protocols::ALL.oldest));
+        script.lines.insert(0, Line { at: Micros(0), action });
+    }
+    script
+}
+
 pub(super) fn script_for(bug: Bug, options: &Options) -> Script {
     let with_habit = |habit| {
         let mut script = usual_script(options);
@@ -60,6 +70,7 @@ pub(super) fn script_for(bug: Bug, options: &Options) -> Script {
         _ if let Some((hazard, ..)) = Hazard::of(bug) => hazard.script(options),
         Bug::TornMiddleSkipped => aimed_script(options, Some(Aim::Rot)),
         Bug::PromiseNotSynced | Bug::ProposerPrefersOwn => aimed_script(options, Some(Aim::Blink)),
+        Bug::VotesNotInherited => without_learners(options, usual_script(options)),
         Bug::HintsLeftBehind => aimed_script(options, Some(Aim::Fallback)),
         Bug::SiblingBoundIgnored => with_habit(Habit::Stubborn),
         Bug::AbandonedPutRestamped | Bug::WaitingPutTakenForNew => with_habit(Habit::Hasty),
@@ -192,7 +203,10 @@ impl Options {
                         (self.faults.skew, self.faults.jumps) = (Level::High, Level::High);
                     }
                     Bug::SeenForgottenEarly => self.resolve = Resolve::Siblings,
-                    Bug::DeletionNotKept => self.faults.kills = Level::High,
+                    Bug::DeletionNotKept => {
+                        // Many keys are new to an owner, and no collection excuses a missing tombstone.
+                        (self.faults.kills, self.keys, self.collect_after) = (Level::High, 120, None);
+                    }
                     Bug::HintsOverlooked | Bug::AbsentMemberSkipped => {
                         // Each key has one owner. While that is down, the node that stands in has the only copy.
                         (self.faults.kills, self.n, self.r, self.w) = (Level::High, 1, 1, 1);
