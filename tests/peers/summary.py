@@ -60,7 +60,7 @@ def best_and_worst(page: str) -> list[str]:
     """Among the rows that compare with another store."""
 
     def lead(row: Row) -> float:
-        return number(row["measured"]) ** (-1 if "CPU time" in row["row"] else 1)
+        return number(row["measured"]) ** (-1 if "time" in row["row"] else 1)
 
     rows = sorted((row for row in table_after("| row |", page) if re.search(r"/ \w+$", row["row"])), key=lead)
     lines = ["| of the [benchmarks](docs/bench.md) | load | against | ratio |", "| --- | --- | --- | --: |"]

@@ -10,11 +10,12 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from setting import FIRST_PORT, KVORUM, RUN, peer_program
+from setting import FIRST_PORT, HERE, KVORUM, RUN, peer_program
 
 # For clients, HTTP, other nodes, and the relay in front of that.
 PORTS_EACH = 4
@@ -221,3 +222,16 @@ class Kvrocks(Server):
     def command(self) -> list[str]:
         options = {"bind": "127.0.0.1", "port": str(self.port), "dir": str(self.folder), **self.options}
         return [peer_program("kvrocks"), *(word for name, value in options.items() for word in (f"--{name}", value))]
+
+
+@contextlib.contextmanager
+def relay(ports: list[int], round_trip_secs: float) -> Iterator[None]:
+    """Passes what comes to each port + 1 on to that port, over a long wire."""
+    command = [sys.executable, str(HERE / "relay.py"), str(round_trip_secs / 2), *map(str, ports)]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+        try:
+            if not (process.stdout and process.stdout.readline()):
+                raise SystemExit("the relay did not start")
+            yield
+        finally:
+            process.terminate()

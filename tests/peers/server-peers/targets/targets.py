@@ -10,7 +10,7 @@
 
 Groups: fill, start, evicted, slow, hot, memory, strong, import, backup, zones, kvrocks-fill, and collections. The last stands for
 collections-kvrocks, -valkey, -sizes, -list, -wake and -idle, which also run alone. So do the parts of the page:
-users-programs, -reads, -writes, -large, -strings, -shards, -ranks and -scores.
+users-programs, -reads, -writes, -large, -strings, -shards, -ranks, -scores and -copy.
 
 A missed target is no failure; a run that cannot prove its conditions is. ../README.md lists the environment variables.
 """

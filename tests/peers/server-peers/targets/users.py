@@ -10,6 +10,7 @@ import time
 import urllib.request
 from collections.abc import Callable, Iterator, Sequence
 
+import copying
 from elements import NUMBER, OTHER_NUMBER, VALUE
 from figure import Figure, Figures, Row, tell
 from resident import CLIENT_CORES, SERVER_CORES
@@ -285,4 +286,5 @@ GROUPS = [
     Group("users-shards", [SHARDS], measure_shards),
     Group("users-ranks", [RANK, PAGE, COUNT, CHANGED], measure_ranks, "valkey-server"),
     Group("users-scores", [ZADD], measure_scores, "kvrocks"),
+    copying.GROUP,
 ]

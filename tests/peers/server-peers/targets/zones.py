@@ -8,15 +8,14 @@ from __future__ import annotations
 import contextlib
 import json
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from figure import Figure, Figures, Row, tell
-from servers import Client, Kvorum
-from setting import HERE, KVORUM, preloaded, scaled
+from servers import Client, Kvorum, relay
+from setting import KVORUM, preloaded, scaled
 
 ROUND_TRIP_SECS = 0.030
 CLIENT_COUNT = 8
@@ -50,18 +49,6 @@ LAYOUTS = {
 
 
 @contextlib.contextmanager
-def relay(ports: list[int]) -> Iterator[None]:
-    command = [sys.executable, str(HERE / "relay.py"), str(ROUND_TRIP_SECS / 2), *map(str, ports)]
-    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
-        try:
-            if not (process.stdout and process.stdout.readline()):
-                raise SystemExit("the relay did not start")
-            yield
-        finally:
-            process.terminate()
-
-
-@contextlib.contextmanager
 def cluster(layout: Layout) -> Iterator[Kvorum]:
     """Yields the first node, once all partitions are in their places."""
     quorums = ["--r", str(layout.quorum), "--w", str(layout.quorum)]
@@ -77,7 +64,7 @@ def cluster(layout: Layout) -> Iterator[Kvorum]:
         return not status["moving"] and all(len(each) == 3 for each in owners) and len(set().union(*owners)) == len(nodes)
 
     with contextlib.ExitStack() as stack:
-        stack.enter_context(relay([node.peer_port for node in nodes]))
+        stack.enter_context(relay([node.peer_port for node in nodes], ROUND_TRIP_SECS))
         for node, zone in zip(nodes, layout.zones):
             far = "".join(f"{other.peer_port}," for other, its in zip(nodes, layout.zones) if its != zone)
             node.environment = {**detour, "DETOUR_PORTS": f",{far}"}
