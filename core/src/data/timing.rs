@@ -91,7 +91,7 @@ const _: () = assert!(SILENT_AFTER.0 < FETCH_TIMEOUT.0, "silence ends a fetch be
 pub const LACKING_MAX: Micros = ms(10_000);
 /// An owner whose disk has taken no step for so long will not catch up by steps.
 pub const STALLED_AFTER: Micros = ms(5_000);
-/// It has caught up once a round has taken less than this.
+/// An owner has caught up once a round has fetched for less than this.
 pub const CATCH_UP_ROUND_MAX: Micros = ms(2_000);
 /// It asks the other owners again after this time at first, unless it is fetching.
 pub const CATCH_UP_ASK_EVERY: Micros = ms(300);
@@ -99,7 +99,7 @@ pub const CATCH_UP_ASK_EVERY: Micros = ms(300);
 pub const PAGE_TIME: Micros = ms(50);
 /// An owner that is far behind waits so long for a page from a source that is silent, but not down.
 pub const PAGE_OVERDUE_AFTER: Micros = ms(1_000);
-/// The size of pages is learned anew after a pause of this length.
+/// The page size is reset to its minimum when no page has arrived for this long.
 pub const PAGE_SIZE_KEPT_FOR: Micros = ms(2_000);
 /// The rate of a transfer is taken over this time, or up to twice as much.
 pub const RATE_WINDOW: Micros = ms(5_000);

@@ -77,8 +77,8 @@ impl Batch {
         self.creates_key = is_first;
     }
 
-    /// Makes it a part of a bulk load: many keys in ascending order that nobody reads soon. If it is large, its
-    /// records push no rows out. `bytes` is the size of its `count` keys and values.
+    /// Marks this batch as part of a bulk load: many ascending keys that will not be read soon. A large one
+    /// bypasses the row cache. `bytes` is the size of its `count` keys and values.
     pub(crate) fn begin_bulk(&mut self, count: usize, bytes: usize) {
         self.is_bulk = true;
         self.bytes.reserve(bytes + count * OP_HEAD_BYTES_MAX + BULK_TAIL_BYTES);

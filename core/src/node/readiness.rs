@@ -1,8 +1,8 @@
 //! Whether a node is ready. With three owners or more: if all members are ready, any one may be stopped.
 //!
-//! Whoever restarts nodes in turn goes on when this one is ready. So it is not while it lacks writes that a quorum
-//! may need of it. But a start script may also wait for this node before it starts the next. So a node is ready if
-//! it can go on only with a member that it has not heard since its own start.
+//! A rolling restart stops the next node when this one is ready. So a node is not ready while it lacks writes that
+//! a quorum may need. There is one exception, for a start script that waits for each node in turn: a node is ready
+//! if its catch-up is blocked on a member that it has not heard from since its own start.
 
 use crate::data::Standing;
 use crate::ring::{ClusterView, Folder};

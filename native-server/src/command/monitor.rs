@@ -1,7 +1,7 @@
 //! `MONITOR`: shows the commands of this node's clients, in Redis's format.
 //!
-//! Monitors are subscribers of a table of their own, which `PUBLISH` does not reach. So one that does not read
-//! is disconnected like any subscriber, and holds up nobody.
+//! Monitors are subscribers of a table of their own, which `PUBLISH` does not reach. A monitor that does not
+//! read is disconnected like any slow subscriber, and does not block other clients.
 
 use super::arguments::is;
 use super::client::ClientInfo;

@@ -25,7 +25,7 @@ const REPEAT: Micros = Micros::from_millis(300);
 /// That word counts for so long.
 const HEARD_FOR: Micros = Micros::from_secs(2);
 
-/// Who has said in the present epoch that it has caught up, and when.
+/// Tracks the `CaughtUp` reports of the present epoch, and their times.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Learners {
     /// The shards of this node, by their groups of partitions.

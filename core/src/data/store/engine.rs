@@ -39,7 +39,7 @@ impl Store {
         self.db.on_job(done);
     }
 
-    /// Has the log synced although nobody waits for that.
+    /// Requests a sync of the log, even if no write waits for one.
     pub fn request_sync(&mut self) {
         self.is_sync_due = true;
     }

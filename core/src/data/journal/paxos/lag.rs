@@ -1,4 +1,4 @@
-//! Finds out in which journals this node is *behind*, so that nobody should count on its vote yet.
+//! Tracks the journals in which this node is *behind*. A quorum cannot rely on its vote there yet.
 //!
 //! It is behind after its start, after the others have taken it for down, in a partition that it gains, while
 //! it needs a snapshot or has no room for more accepted steps, and when it has lacked a committed step for long.

@@ -16,7 +16,8 @@
 //! ```
 //!
 //! The roles are in `acceptor.rs`, `leader.rs` with `term.rs`, and `follower.rs`. [`Paxos`] in `roles.rs`
-//! passes each message to its role, `lag.rs` says when a follower has caught up, and `state_machine.rs` is all that they know of their user.
+//! passes each message to its role. `lag.rs` says when a follower has caught up, and `state_machine.rs` is all
+//! that the roles know of their user.
 //!
 //! A step's id is its index and its *name*, which is the ballot under which it was first proposed. It keeps
 //! that name when a later leader recovers it. Ids sort by name, then by index. Each step also names its
@@ -45,8 +46,8 @@
 //! 8. **Votes count only among one set of owners.** An acceptor refuses a leader that knows other owners
 //!    (`owners::check_epoch`). A leader counts votes by their ballot, and ends its term when the owners
 //!    change (`Paxos::on_view`). While a partition moves, a step needs a majority of the old owners. Once
-//!    the new ones are no longer learners, it needs one of theirs too. The move ends only when every majority of the new owners would find each committed step
-//!    (`vote_transfer.rs`).
+//!    the new ones are no longer learners, it needs one of theirs too. The move ends only when every
+//!    majority of the new owners would find each committed step (`vote_transfer.rs`).
 //! 9. **A read waits until its node has applied all that a majority had accepted** (`read_index.rs`).
 //!
 //! A *sole owner* is a majority by itself. It skips both phases, and applies its step at once. The state
