@@ -203,10 +203,7 @@ impl Options {
                         (self.faults.skew, self.faults.jumps) = (Level::High, Level::High);
                     }
                     Bug::SeenForgottenEarly => self.resolve = Resolve::Siblings,
-                    Bug::DeletionNotKept => {
-                        // Many keys are new to an owner, and no collection excuses a missing tombstone.
-                        (self.faults.kills, self.keys, self.collect_after) = (Level::High, 120, None);
-                    }
+                    Bug::DeletionNotKept => self.faults.kills = Level::High,
                     Bug::HintsOverlooked | Bug::AbsentMemberSkipped => {
                         // Each key has one owner. While that is down, the node that stands in has the only copy.
                         (self.faults.kills, self.n, self.r, self.w) = (Level::High, 1, 1, 1);
