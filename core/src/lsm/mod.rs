@@ -79,5 +79,6 @@ pub use picture::{Picture, ReadAnswer, ReadPlace, TablePicture};
 pub(crate) use pressure::Pressure;
 pub use read::{Lookup, ReadDone, TableRead};
 pub use recover::Recovery;
+pub(crate) use reserve::resume_bytes;
 pub use reserve::{DiskState, Purpose, reserve_bytes};
 pub use scan::{Scan, ScanPage, ScanRange};

@@ -64,6 +64,11 @@ pub fn reserve_bytes(total_bytes: u64, engine_count: u8) -> u64 {
     wanted.min(SHARE_BYTES_MAX.max(total_bytes / LARGE_DISK_PART)).min(total_bytes / DISK_PART)
 }
 
+/// Returns the free bytes from which on a disk that was low takes new data again.
+pub(crate) fn resume_bytes(reserve_bytes: u64) -> u64 {
+    reserve_bytes + reserve_bytes / 4
+}
+
 impl Options {
     /// The same settings with memtables and tables that fit the reserve of a disk, which `engine_count` engines share.
     pub fn fitted(mut self, space: Space, engine_count: u8) -> Options {
@@ -201,7 +206,7 @@ impl Reserve {
         self.bytes / self.engine_count
     }
     fn resume_bytes(&self) -> u64 {
-        self.bytes + self.bytes / 4
+        resume_bytes(self.bytes)
     }
     /// What new data may take. It reaches a memtable into the reserve, or the disk would never become low.
     fn adding_bytes(&self) -> u64 {

@@ -141,8 +141,7 @@ impl Store {
                 + state.kept_bytes
                 + state.side.as_ref().map_or(0, |it| it.copied_bytes)
         });
-        let stored_bytes = self.db.stored_bytes() + self.stats().memtable_bytes;
-        let percent = stored_bytes.saturating_mul(100).checked_div(raw_bytes.sum()).unwrap_or(100);
+        let percent = self.db.stored_bytes().saturating_mul(100).checked_div(raw_bytes.sum()).unwrap_or(100);
         bytes.saturating_mul(percent.clamp(1, 100)) / 100
     }
 

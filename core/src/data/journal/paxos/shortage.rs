@@ -9,6 +9,7 @@ use crate::data::catch_up::NoRoom;
 use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::timing::STALLED_AFTER;
+use crate::lsm;
 
 /// With fewer owners, a refill would leave a single copy.
 const REFILL_OWNER_COUNT_MIN: usize = 3;
@@ -91,7 +92,6 @@ fn own_bytes(cx: &Context, id: JournalId) -> u64 {
     cx.store.journal(id).state.summary.totals.bytes
 }
 
-/// Returns the free bytes from which on a disk that was low takes new data again.
 fn room_bytes(cx: &Context) -> u64 {
-    cx.store.disk().reserve_bytes / 4 * 5
+    lsm::resume_bytes(cx.store.disk().reserve_bytes)
 }
