@@ -224,6 +224,8 @@ bugs! {
     ReadyWhileBehind = "ready-while-behind",
     /// The quorums of a journal count on a new owner before it has copied the journal.
     JoinerVotesAtOnce = "joiner-votes-at-once",
+    /// A snapshot goes on behind pages that a crash has lost, because they had skipped the commit log.
+    UnloggedPagesTrusted = "unlogged-pages-trusted",
     ;
     RegistersNotTransferred = "registers-not-transferred",
     RemovedKeyTakesAnything = "removed-key-takes-anything",

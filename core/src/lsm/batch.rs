@@ -48,6 +48,8 @@ pub struct Batch {
     pub(super) creates_key: bool,
     /// See [`Batch::begin_bulk`].
     pub(super) is_bulk: bool,
+    /// So many of its first bytes do not go to the log. See [`Batch::skip_log`].
+    pub(super) unlogged_bytes: usize,
 }
 
 impl Batch {
@@ -84,6 +86,13 @@ impl Batch {
         self.bytes.reserve(bytes + count * OP_HEAD_BYTES_MAX + BULK_TAIL_BYTES);
     }
 
+    /// Keeps the changes so far out of the log, so that the disk gets them only once. A crash loses them
+    /// until [`super::Db::flushed`] has reached their ticket, although it may keep later changes. At least one
+    /// change must follow, and none that takes its value from another record.
+    pub(crate) fn skip_log(&mut self) {
+        self.unlogged_bytes = self.bytes.len();
+    }
+
     /// Removes `key`.
     pub fn delete(&mut self, key: &[u8]) {
         self.push(Kind::Deleted as u8, key, &[]);
@@ -116,7 +125,7 @@ impl Batch {
         self.bytes.shrink_to(LARGE_BYTES);
         self.key_bytes_max = 0;
         self.taken.clear();
-        (self.creates_key, self.is_bulk) = (false, false);
+        (self.creates_key, self.is_bulk, self.unlogged_bytes) = (false, false, 0);
     }
 
     fn push(&mut self, kind: u8, key: &[u8], value: &[u8]) {

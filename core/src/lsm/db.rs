@@ -194,11 +194,15 @@ impl Db {
         let (bytes, new_number) = (batch.as_bytes(), || self.upkeep.next_number());
         self.reserve.spend(bytes.len());
         let count = self.active.count();
-        let (ticket, applied) = if bytes.len() < LARGE_BYTES || short.is_some() {
+        let (ticket, applied) = if (bytes.len() < LARGE_BYTES && batch.unlogged_bytes == 0) || short.is_some()
+        {
             let logged = short.as_ref().unwrap_or(batch).as_bytes();
             (self.log.append(logged, new_number), self.active.apply_logged(bytes, logged.len()))
         } else {
-            let (ticket, shared) = self.log.append_large(bytes, new_number);
+            let (ticket, shared) = match batch.unlogged_bytes {
+                0 => self.log.append_large(bytes, new_number),
+                skipped => (self.log.append(&bytes[skipped..], new_number), Bytes::copy_from_slice(bytes)),
+            };
             (ticket, self.active.apply_shared(Shared { batch: &shared, is_bulk: batch.is_bulk }))
         };
         self.removals += applied.expect("a batch reads back what its own methods wrote");
@@ -470,6 +474,17 @@ impl Db {
     pub fn synced(&self) -> Ticket {
         Ticket(self.log.synced())
     }
+
+    /// The last ticket that tables hold durably.
+    pub(crate) fn flushed(&self) -> Ticket {
+        Ticket(self.upkeep.state().flushed)
+    }
+
+    /// Whether the write of that ticket is in the memtable that takes writes.
+    pub(crate) fn is_in_active(&self, ticket: Ticket) -> bool {
+        ticket.0 > self.frozen.back().map_or(self.flushed().0, |frozen| frozen.last)
+    }
+
     /// The last ticket that failed, with the reason: it and all not yet done before it are refused. Only a poisoned
     /// engine has one; what waits for space has not failed.
     pub fn failed(&self) -> Option<(Ticket, Error)> {
@@ -765,7 +780,7 @@ impl Db {
     pub(super) fn log_picture(&self) -> LogPicture {
         self.log.picture()
     }
-    pub(super) fn memtable_bytes_max(&self) -> u64 {
+    pub(crate) fn memtable_bytes_max(&self) -> u64 {
         u64::from(self.options.memtable_bytes)
     }
     pub(super) fn cache_space(&self) -> u32 {

@@ -89,6 +89,7 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::RefusedWriteStamped
         | Bug::AwayLeavesTwoVoters
         | Bug::PartlyAppliedStepForgotten
+        | Bug::UnloggedPagesTrusted
         | Bug::PullForgetsKeyspace
         | Bug::OnlyFirstKeyspaceCompared => Checker::C4,
         Bug::ReporterCountedTwice => Checker::C8,

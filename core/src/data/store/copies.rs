@@ -7,9 +7,10 @@
 use super::deletions::Deletions;
 use super::journal::{Side, State, stored_step, verify};
 use super::key::{JournalId, RECORD_PREFIX_BYTES, marker_key, records_range, step_key};
+use super::unlogged::UnloggedPages;
 use super::{PageRange, Store};
-use crate::base::MemberId;
-use crate::lsm::{self, BlockCache, Purpose, ScanPage};
+use crate::base::{Bug, MemberId};
+use crate::lsm::{self, BlockCache, DiskState, Purpose, ScanPage, Ticket};
 use crate::message::{Ballot, JournalHistory as History, JournalPage as Page, Step, StepId, Summary};
 use crate::storage::Storage;
 use alloc::{boxed::Box, vec::Vec};
@@ -100,7 +101,8 @@ impl Store {
         self.journal(id).generation
     }
 
-    /// Adds a [`Page::Records`] to the copy under way, or begins one with it.
+    /// Adds a [`Page::Records`] to the copy under way, or begins one with it. The last page is refused as
+    /// `Overloaded` until the unlogged ones are flushed.
     pub fn copy_records(
         &mut self,
         id: JournalId,
@@ -114,9 +116,19 @@ impl Store {
             let next = state.last_copy.wrapping_add(1);
             state.last_copy = if next == state.copy { next.wrapping_add(1) } else { next };
         }
+        let is_large = summary.totals.bytes > self.db.memtable_bytes_max();
         let side = state.side.get_or_insert_with(|| {
-            Box::new(Side { applied: first, summary, needs: last, cursor: None, copied_bytes: 0 })
+            let (cursor, unlogged) = (Some(Bytes::new()), UnloggedPages::default());
+            Box::new(Side { applied: first, summary, needs: last, cursor, copied_bytes: 0, unlogged })
         });
+        side.unlogged.forget_flushed(&self.db);
+        if let (None, Some(ticket)) = (&next, side.unlogged.last()) {
+            return Err(self.flush_through(ticket));
+        }
+        let skips_log = is_large && next.is_some() && purpose == Purpose::Adding;
+        if skips_log && !self.sabotage.is(Bug::UnloggedPagesTrusted) {
+            side.unlogged.add(&self.db, (side.cursor.clone().unwrap_or_default(), side.copied_bytes));
+        }
         (side.needs, side.cursor) = (last, next);
         let bytes: usize = records.iter().map(|(key, record)| key.len() + record.len()).sum();
         side.copied_bytes += bytes as u64;
@@ -128,10 +140,22 @@ impl Store {
             &mut records.iter().map(|(key, record)| (&key[..], Some(&record[..]))),
             None,
         );
+        if skips_log {
+            self.batch.skip_log();
+        }
         self.write_state(id, state, purpose)?;
         self.journals.all.get_mut(id).copied = history;
         Ok(())
     }
+
+    /// Has the write of that ticket flushed. Returns what to tell a writer that has to wait for it.
+    fn flush_through(&mut self, ticket: Ticket) -> lsm::Error {
+        if self.db.is_in_active(ticket) {
+            self.db.freeze();
+        }
+        if self.db.disk_state() == DiskState::Full { lsm::Error::NoSpace } else { lsm::Error::Overloaded }
+    }
+
     /// Applies the next step to the copy under way.
     pub fn copy_step(&mut self, id: JournalId, step: &Step, purpose: Purpose) -> Result<(), lsm::Error> {
         let mut state = self.journal(id).state.clone();
@@ -139,7 +163,7 @@ impl Store {
         (side.applied, side.summary) = (step.id, step.summary.clone());
         let copied = &mut self.journals.all.get_mut(id).copied;
         *copied = core::mem::take(copied).through(step.before());
-        if !self.sabotage.is(crate::base::Bug::CopyWithoutSteps) {
+        if !self.sabotage.is(Bug::CopyWithoutSteps) {
             self.push_changes(id, (state.last_copy, None), &step.removed, &mut step.changes(), None);
         }
         self.write_state(id, state, purpose)

@@ -17,6 +17,7 @@ use super::key::{
 };
 use super::pin::Pin;
 use super::slices::Applying;
+use super::unlogged::UnloggedPages;
 use super::unreadable;
 use crate::base::{
     BTreeMap, DecodeError, KeyspaceId, PartitionId, Reader, Writer, checksum, checksum_seeded, hash128,
@@ -62,6 +63,8 @@ pub struct Side {
     pub cursor: Option<Bytes>,
     /// The size of the records before the cursor. Format 3 has not stored it.
     pub copied_bytes: u64,
+    /// While it has such pages, the cursor before them is stored instead.
+    pub(super) unlogged: UnloggedPages,
 }
 
 /// One journal at one owner.
@@ -132,9 +135,10 @@ impl State {
             side.applied.encode(w);
             side.summary.encode(w);
             side.needs.encode(w);
-            if let Some(cursor) = &side.cursor {
+            let present = side.cursor.as_ref().map(|cursor| (cursor, side.copied_bytes));
+            if let Some((cursor, copied_bytes)) = side.unlogged.start().or(present) {
                 w.bytes(cursor);
-                w.varint(side.copied_bytes);
+                w.varint(copied_bytes);
             }
         }
     }
@@ -147,7 +151,8 @@ impl State {
             let cursor = if r.remaining() > 0 { Some(r.owned()?) } else { None };
             let whole_bytes = if cursor.is_none() { summary.totals.bytes } else { 0 };
             let copied_bytes = if r.remaining() > 0 { r.varint()? } else { whole_bytes };
-            side = Some(Box::new(Side { applied, summary, needs, cursor, copied_bytes }));
+            let unlogged = UnloggedPages::default();
+            side = Some(Box::new(Side { applied, summary, needs, cursor, copied_bytes, unlogged }));
         }
         Ok(State {
             promised,

@@ -42,6 +42,7 @@ mod rebuild;
 mod tree;
 mod tree_change;
 mod trees;
+mod unlogged;
 
 mod actors;
 mod groups;

@@ -44,6 +44,28 @@ fn the_tables_of_a_bulk_load_reach_the_last_level_without_a_merge() {
 }
 
 #[test]
+fn changes_that_skip_the_log_outlive_a_crash_only_once_they_are_flushed() {
+    for is_flushed in [false, true] {
+        let (mut rig, mut batch) = (open(), Batch::new());
+        batch.put(b"unlogged", &[7; 5_000], false);
+        batch.skip_log();
+        batch.put(b"logged", b"1", false);
+        let ticket = rig.db.write(&batch).expect("it takes writes");
+        assert!(rig.get(b"unlogged").expect("a read").is_some());
+        assert!(rig.db.stats().log_bytes < 100);
+        if is_flushed {
+            rig.db.freeze();
+        }
+        rig.write_log(true);
+        rig.work();
+        assert_eq!(rig.db.flushed() >= ticket, is_flushed);
+        let mut rig = Rig::open(rig.disk, &Options::default()).expect("it opens again").0;
+        assert!(rig.get(b"logged").expect("a read").is_some());
+        assert_eq!(rig.get(b"unlogged").expect("a read").is_some(), is_flushed);
+    }
+}
+
+#[test]
 fn blocks_are_compressed_again_after_many_that_could_not_be() {
     let (mut rig, mut random) = (open(), Random::new(1));
     for number in 0..2_000u32 {

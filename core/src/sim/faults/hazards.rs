@@ -80,6 +80,7 @@ impl Hazard {
             }
             Bug::ReadyWhileBehind => (Hazard::Large, LARGE_SCENE_COUNT, 0),
             Bug::JoinerVotesAtOnce => (Hazard::Large, LARGE_SCENE_COUNT, 3),
+            Bug::UnloggedPagesTrusted => (Hazard::Large, LARGE_SCENE_COUNT, 8),
             _ => return None,
         })
     }
