@@ -24,8 +24,8 @@ const FOLDERS: &[Folder] = &[
     ),
     Folder::new(
         "core/src/data/journal/paxos",
-        "reply_to owners space acceptor progress proposal term page_size shortage follower fetch_source \
-         leader leadership state_machine read_index lag comparison forks vote_transfer roles",
+        "reply_to owners space acceptor progress proposal term page_size fetches shortage follower \
+         fetch_source leader leadership state_machine read_index lag comparison forks vote_transfer roles",
     )
     .banned("crate::value crate::data::calls"),
     Folder::new("core/src/sim", "script verdict options cluster checkers workloads world faults run traffic"),

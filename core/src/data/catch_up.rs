@@ -13,7 +13,7 @@ pub struct CatchUpLimits {
     pub kept_bytes_min: u64,
     /// A large journal keeps so many bytes of steps that an owner has applied, but may not have synced.
     pub trailing_bytes: u64,
-    /// The pages that a shard fetches at once have at least so many bytes together.
+    /// The pages that a shard fetches at once have at least so many bytes together. All shards share the links.
     pub page_bytes_min: u32,
     /// They have at most so many.
     pub page_bytes_max: u32,
@@ -26,7 +26,7 @@ impl CatchUpLimits {
             accepted_bytes_max: 64 << 20,
             kept_bytes_min: (4 << 30) / u64::from(shard_count.max(1)),
             trailing_bytes: 16 << 20,
-            page_bytes_min: 64 << 10,
+            page_bytes_min: (64 << 10) / u32::from(shard_count.max(1)),
             page_bytes_max: 4 << 20,
         }
     }

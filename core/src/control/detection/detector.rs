@@ -108,6 +108,12 @@ impl Detector {
         &self.round_trips
     }
 
+    /// Measures them anew, as after a start. Answers that have waited behind a copy would make its source seem
+    /// far away, and so delay the failover if that stops next.
+    pub fn forget_round_trips(&mut self, now: Micros) {
+        self.round_trips.forget(now);
+    }
+
     /// The members other than this node.
     pub fn members(&self) -> impl Iterator<Item = MemberId> + '_ {
         self.suspicions.members()
@@ -353,7 +359,7 @@ impl Detector {
     /// Takes the wall clock that a member reports in its answer to a probe.
     pub fn on_clock(&mut self, now: Now, from: MemberId, nonce: u64, wall_ms: u64, out: &mut Outbox) {
         if let Some(sent) = self.prober.started_at(from, nonce) {
-            self.round_trips.on_answer(from, now.mono.since(sent));
+            self.round_trips.on_answer(from, sent, now.mono);
             self.read_clock(now, from, wall_ms, sent, out);
         }
     }

@@ -6,7 +6,11 @@ use crate::base::{MemberId, Micros, VecMap};
 const NEAR: Micros = Micros::from_millis(2);
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RoundTrips(VecMap<MemberId, Trips>);
+pub(crate) struct RoundTrips {
+    trips: VecMap<MemberId, Trips>,
+    /// Probes from before this time do not count.
+    since: Micros,
+}
 
 #[derive(Debug, Clone, Copy)]
 struct Trips {
@@ -17,21 +21,31 @@ struct Trips {
 }
 
 impl RoundTrips {
-    pub fn on_answer(&mut self, member: MemberId, trip: Micros) {
-        let trips = self.0.entry(member).or_insert(Trips { latest: [trip; 4], told: Micros(0) });
+    pub fn on_answer(&mut self, member: MemberId, sent: Micros, now: Micros) {
+        if sent < self.since {
+            return;
+        }
+        let trip = now.since(sent);
+        let trips = self.trips.entry(member).or_insert(Trips { latest: [trip; 4], told: Micros(0) });
         trips.latest = [trip, trips.latest[0], trips.latest[1], trips.latest[2]];
         let shortest = trips.latest.into_iter().min().filter(|trip| *trip >= NEAR).unwrap_or(Micros(0));
         if shortest.0.abs_diff(trips.told.0) > trips.told.0 / 3 {
             trips.told = shortest;
         }
     }
+
+    /// Forgets all answers, also those that are still on their way.
+    pub fn forget(&mut self, now: Micros) {
+        *self = RoundTrips { since: now, ..RoundTrips::default() };
+    }
+
     /// For [`crate::ring::ClusterView::round_trips`].
     pub fn of_far_members(&self) -> impl Iterator<Item = (MemberId, Micros)> + '_ {
-        self.0.iter().map(|(member, trips)| (*member, trips.told)).filter(|(_, trip)| *trip > Micros(0))
+        self.trips.iter().map(|(member, trips)| (*member, trips.told)).filter(|(_, trip)| *trip > Micros(0))
     }
     /// Follows the members.
     pub fn follow(&mut self, is_member: impl Fn(MemberId) -> bool) {
-        self.0.retain(|member, _| is_member(*member));
+        self.trips.retain(|member, _| is_member(*member));
     }
 }
 
@@ -43,9 +57,20 @@ mod tests {
     fn a_late_answer_moves_nobody_away_and_a_new_route_does() {
         let mut trips = RoundTrips::default();
         let told = [1, 90, 90, 1, 30, 33, 31, 32, 28, 36, 10, 1].map(|ms| {
-            trips.on_answer(MemberId(1), Micros::from_millis(ms));
+            trips.on_answer(MemberId(1), Micros(0), Micros::from_millis(ms));
             trips.of_far_members().next().map_or(0, |(_, trip)| trip.as_millis())
         });
         assert_eq!(told, [0, 0, 0, 0, 0, 0, 0, 30, 30, 30, 10, 0]);
+    }
+
+    #[test]
+    fn an_answer_that_was_on_its_way_is_forgotten_too() {
+        let (mut trips, at) = (RoundTrips::default(), Micros::from_millis);
+        trips.on_answer(MemberId(1), at(0), at(700));
+        trips.forget(at(1_500));
+        trips.on_answer(MemberId(1), at(1_000), at(1_501));
+        assert_eq!(trips.of_far_members().next(), None);
+        trips.on_answer(MemberId(1), at(2_000), at(2_030));
+        assert_eq!(trips.of_far_members().next(), Some((MemberId(1), at(30))));
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! Each peer gets one such message at a time, and acknowledges its bytes. Later messages about the same
 //! journal wait behind it. Otherwise the peer would hear of a commit before it has the step, and fetch the
-//! step too. Chunks count as lost only if a later heartbeat is acknowledged before they are.
+//! step too. Only requests keep an order of their own, so that a peer that lags can decline them in time.
+//! Chunks count as lost only if a later heartbeat is acknowledged before they are.
 
 use crate::base::{BTreeMap, BTreeSet, Micros, PartitionId, Reader};
 use crate::data::store::JournalId;
@@ -29,14 +30,28 @@ pub fn is_large(weight: usize, chunk_bytes: usize) -> bool {
     weight > chunk_bytes.saturating_mul(WHOLE_COUNT_MAX)
 }
 
+/// Messages that keep their order: those of one journal that are about requests, or all its others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Flow {
+    id: JournalId,
+    is_of_requests: bool,
+}
+
+impl Flow {
+    fn of(partition: PartitionId, packet: &JournalPacket) -> Flow {
+        let is_of_requests = matches!(packet.message, Message::Request(_) | Message::Abandoned { .. });
+        Flow { id: JournalId { partition, keyspace: packet.keyspace }, is_of_requests }
+    }
+}
+
 /// The messages that wait to go to one peer.
 #[derive(Debug, Clone, Default)]
 pub struct Outgoing {
     /// Each message has its weight beside it. The first one is being sent.
     queue: VecDeque<(PartitionId, JournalPacket, usize)>,
     queued_bytes: usize,
-    /// The journals of all messages since the queue was last empty.
-    journals: BTreeSet<JournalId>,
+    /// The flows of all messages since the queue was last empty.
+    flows: BTreeSet<Flow>,
     transfer: Option<Transfer>,
 }
 
@@ -72,9 +87,9 @@ impl Outgoing {
         !self.queue.is_empty()
     }
 
-    /// Whether a message about this journal has to wait behind the queue.
-    pub fn holds(&self, id: JournalId) -> bool {
-        self.journals.contains(&id)
+    /// Whether a message has to wait behind the queue.
+    pub fn holds(&self, partition: PartitionId, packet: &JournalPacket) -> bool {
+        !self.flows.is_empty() && self.flows.contains(&Flow::of(partition, packet))
     }
 
     pub fn ops(&self) -> impl Iterator<Item = OpId> {
@@ -88,7 +103,7 @@ impl Outgoing {
             self.queued_bytes += weight;
             // No later message depends on a page, so votes pass it.
             if !matches!(packet.message, Message::Page(..)) {
-                self.journals.insert(JournalId { partition, keyspace: packet.keyspace });
+                self.flows.insert(Flow::of(partition, &packet));
             }
             self.queue.push_back((partition, packet, weight));
         }
@@ -110,7 +125,7 @@ impl Outgoing {
     /// Takes what can be sent next. If that begins a transfer, the transfer gets the `name`.
     pub fn next(&mut self, name: OpId, chunk_bytes: usize) -> Next {
         let Some((partition, packet, weight)) = self.queue.front() else {
-            self.journals.clear();
+            self.flows.clear();
             return Next::Wait;
         };
         if is_large(*weight, chunk_bytes) {

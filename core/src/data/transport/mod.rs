@@ -258,7 +258,7 @@ impl Transport {
             (JournalId { partition, keyspace: packet.keyspace }, chunks::is_large(weight, self.chunk_bytes));
         let outgoing = self.prepare(lane, &mut packet, weight);
         let is_own = matches!(packet.message, Message::Heartbeat(_) | Message::HeartbeatAck { .. });
-        if is_own || !(is_large || outgoing.holds(id)) {
+        if is_own || !(is_large || outgoing.holds(partition, &packet)) {
             return Some(packet);
         }
         // A peer that returns fetches the steps that it has missed. In the queue they would hold up all else.

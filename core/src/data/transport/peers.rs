@@ -20,7 +20,7 @@ pub struct Peers {
 struct Peer {
     /// Smoothed time of an answer.
     usual: Micros,
-    /// Until when it ranks last, for it missed its hedge.
+    /// Until when it ranks last.
     slow_until: Micros,
 }
 
@@ -34,8 +34,13 @@ impl Peers {
 
     /// A peer was waited for in vain.
     pub fn missed(&mut self, peer: MemberId, now: Micros) {
-        let known = self.known.entry(peer).or_insert(Peer { usual: HEDGE_FIRST, slow_until: now });
-        known.slow_until = now + PEER_SLOW_FOR;
+        self.rank_last(peer, now + PEER_SLOW_FOR);
+    }
+
+    /// Has a peer asked last until that time, or until it answers.
+    pub fn rank_last(&mut self, peer: MemberId, until: Micros) {
+        let known = self.known.entry(peer).or_insert(Peer { usual: HEDGE_FIRST, slow_until: until });
+        known.slow_until = known.slow_until.max(until);
     }
 
     /// Whether it ranks last.

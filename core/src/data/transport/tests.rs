@@ -220,6 +220,13 @@ fn a_large_message_goes_in_a_window_of_chunks_and_only_its_own_journal_waits() {
 }
 
 #[test]
+fn word_about_a_request_passes_the_other_messages_of_its_journal() {
+    let [mut a, _] = ends();
+    a.send(JOURNAL, 7, large(100));
+    assert_eq!(a.send(JOURNAL, 8, Message::Abandoned { stamp: Hlc(0), numbers: Vec::new() }).len(), 1);
+}
+
+#[test]
 fn chunks_may_overtake_each_other_and_come_twice() {
     let [mut a, mut b] = ends();
     let chunks = a.send(JOURNAL, 7, large(10));

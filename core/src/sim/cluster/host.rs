@@ -422,7 +422,8 @@ impl Host {
 /// Draws the limits of a seed. Where they are small, an owner that lags soon has to copy its journals, and
 /// stops voting meanwhile. An interactive simulation has those of a server.
 fn catch_up_limits(options: &Options) -> CatchUpLimits {
-    let (server, mut random) = (CatchUpLimits::of_shard(1), Random::named(options.seed, "catch-up"));
+    let (server, mut random) =
+        (CatchUpLimits::of_shard(options.shards), Random::named(options.seed, "catch-up"));
     if options.events_max.is_none() {
         return server;
     }

@@ -6,26 +6,22 @@
 //! were committed meanwhile. The store builds that beside the records in use (`state.side`), for those and
 //! the accepted steps may be the only other copy of a committed step. Moves and refills go the same way.
 
+use super::fetches::{FETCH_COUNT_MAX, Fetch, Fetched, Fetches};
 use super::owners::is_sole_owner;
-use super::page_size::PageSize;
 use super::reply_to::ReplyTo;
 use super::shortage::{self, Shortage};
 use crate::base::{Bug, Epoch, MemberId, Micros};
 use crate::data::catch_up::NoRoom;
 use crate::data::context::Context;
-use crate::data::pending::{Ops, PartId};
 use crate::data::store::{ByJournal, JournalId, is_sliced};
-use crate::data::timing::{FETCH_BACKOFF, FETCH_TIMEOUT, PAGE_OVERDUE_AFTER, UNCOMMITTED_MAX};
-use crate::data::transport::Outstanding;
+use crate::data::timing::{FETCH_BACKOFF, UNCOMMITTED_MAX};
 use crate::lsm::{self, Purpose};
-use crate::message::{JournalHistory as History, JournalMessage as Message, JournalPage as Page};
-use crate::message::{OpId, Step, StepId, Summary};
+use crate::message::{JournalHistory as History, JournalPage as Page};
+use crate::message::{Step, StepId, Summary};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-/// Most journals that are fetched at once, beside those for which a request waits.
-const FETCH_COUNT_MAX: usize = 16;
 /// A snapshot fetches the steps that were committed meanwhile after so many pages.
 const PAGES_IN_ROW_MAX: u8 = 8;
 /// A journal keeps trailing steps if its records have so many times their size.
@@ -34,10 +30,7 @@ const LARGE_FACTOR: u64 = 16;
 #[derive(Debug, Clone, Default)]
 pub struct Follower {
     journals: ByJournal<CatchUp>,
-    fetches: Ops<Fetch>,
-    /// A page that is stored in the next turn, so that the fetch of the one after it can leave first.
-    deferred: Option<Fetched>,
-    page_size: PageSize,
+    fetches: Fetches,
 }
 
 /// What the follower knows of one journal. It is all learned again after a restart or a change of owners.
@@ -50,7 +43,8 @@ struct CatchUp {
     /// All other owners have applied the steps up to this index, so they can be dropped.
     truncate_to: u64,
     positions: SmallVec<[Position; 2]>,
-    fetch: Option<OpId>,
+    /// The size of the last page, until it has caught up.
+    page_bytes: usize,
     /// The steps are gone, or too large for this disk.
     needs_snapshot: bool,
     /// The last source that was asked for steps had dropped them.
@@ -75,25 +69,6 @@ struct Position {
     applied: u64,
     /// It needs no step up to this index, even after a crash.
     safe: u64,
-}
-
-#[derive(Debug, Clone)]
-struct Fetch {
-    id: JournalId,
-    source: MemberId,
-    sent_at: Micros,
-    page_bytes: u32,
-    /// The record key from which it asks for a page of a snapshot, if it does.
-    cursor: Option<Bytes>,
-}
-
-/// The answer to a fetch, which is not stored yet.
-#[derive(Debug, Clone)]
-pub struct Fetched {
-    pub from: ReplyTo,
-    pub page: Page,
-    pub history: History,
-    cursor: Option<Bytes>,
 }
 
 /// What became of a committed step.
@@ -216,7 +191,7 @@ impl Follower {
             if journal.commit.take().is_some() {
                 (journal.shortage, journal.are_steps_gone) = (None, false);
             }
-            (journal.needs_snapshot, journal.disk_refusal) = (false, None);
+            (journal.needs_snapshot, journal.disk_refusal, journal.page_bytes) = (false, None, 0);
             if state.side.as_ref().is_some_and(|snapshot| snapshot.applied <= state.applied) {
                 let _ = cx.store.end_copy(id, false); // If this fails, the next step tries again.
             }
@@ -226,7 +201,8 @@ impl Follower {
         if !has_room && (source == cx.me() || journal.disk_refusal == Some(lsm::Error::Overloaded)) {
             return;
         }
-        if !journal.may_fetch(now) || (self.fetches.len() >= FETCH_COUNT_MAX && !is_urgent) {
+        let is_busy = self.fetches.has(id) || !(is_urgent || self.fetches.has_room(journal.page_bytes));
+        if is_busy || now < journal.paused_until {
             return;
         }
         let (from, cursor) = match &state.side {
@@ -252,62 +228,45 @@ impl Follower {
         let own_bytes = cx.store.journal(id).state.summary.totals.bytes;
         let is_first_page = cursor.as_ref().is_some_and(Bytes::is_empty);
         let bytes_max = if cx.store.lacks_space_for(0) && !is_first_page { own_bytes } else { u64::MAX };
-        let (journal, op, now) = (self.journals.get_mut(id), cx.op_id(), cx.now().mono);
-        journal.fetch = Some(op);
+        let journal = self.journals.get_mut(id);
         journal.pages_left = journal.pages_left.saturating_sub(u8::from(cursor.is_some()));
-        let page_bytes = self.page_size.next(now, &cx.config().catch_up, self.fetches.len());
-        let page_bytes = if is_first_page && journal.shortage.is_some() { 1 } else { page_bytes };
-        self.fetches.insert(op, Fetch { id, source, sent_at: now, page_bytes, cursor: cursor.clone() });
-        cx.arm_timeout(PartId::Journal, op, FETCH_TIMEOUT);
-        let page_bytes = cx.view().allows_protocol_6().then_some(page_bytes);
-        cx.send_journal(id, source, op, Message::Fetch { from, cursor, bytes_max, page_bytes });
+        let is_sample = is_first_page && journal.shortage.is_some();
+        self.fetches.send(cx, Fetch { id, source, from, cursor, bytes_max, is_sample });
     }
 
     /// Ends the fetch that a page answers. Returns `None` if it answers none.
     pub fn on_page(&mut self, cx: &Context, from: ReplyTo, page: Page, history: History) -> Option<Fetched> {
-        let Fetch { sent_at, page_bytes, cursor, .. } = self.fetches.get(from.op)?.clone();
-        let is_full = page_bytes > 1 && page.weight() >= page_bytes as usize / 2;
-        self.page_size.on_page(cx.now().mono, &cx.config().catch_up, sent_at, is_full);
-        self.end_fetch(from.id);
-        if cx.store.journal(from.id).state.side.is_none() && !matches!(page, Page::Records { .. }) {
-            self.journals.get_mut(from.id).are_steps_gone = page == Page::Gone;
+        let fetched = self.fetches.on_page(cx, from, page, history)?;
+        self.journals.get_mut(from.id).page_bytes = fetched.page.weight();
+        if cx.store.journal(from.id).state.side.is_none() && !matches!(fetched.page, Page::Records { .. }) {
+            self.journals.get_mut(from.id).are_steps_gone = fetched.page == Page::Gone;
         }
-        Some(Fetched { from, page, history, cursor })
+        Some(fetched)
     }
 
     /// Fetches the next page of a snapshot before this one is stored, so that the source and the link work
     /// meanwhile. Returns the page if it has to be stored now. If it is never stored, the next one does not
     /// continue the snapshot, and is ignored.
     pub fn fetch_ahead(&mut self, cx: &mut Context, fetched: Fetched) -> Option<Fetched> {
-        let (ReplyTo { id, member, op }, now) = (fetched.from, cx.now().mono);
+        let (ReplyTo { id, member, .. }, now) = (fetched.from, cx.now().mono);
         let (Page::Records { last, next: Some(next), .. }, Some(snapshot)) =
             (&fetched.page, &cx.store.journal(id).state.side)
         else {
             return Some(fetched);
         };
         let journal = self.journals.get_mut(id);
-        let wants_page = journal.may_fetch(now) && (journal.pages_left > 0 || snapshot.applied >= *last);
+        let wants_page = journal.paused_until <= now && (journal.pages_left > 0 || snapshot.applied >= *last);
         // The pages of several journals overlap by themselves.
-        if !wants_page
-            || snapshot.cursor != fetched.cursor
-            || self.fetches.len() > 0
-            || self.deferred.is_some()
-        {
+        if !wants_page || snapshot.cursor != fetched.cursor || self.fetches.count() > 0 {
             return Some(fetched);
         }
         self.send_fetch(cx, (id, member), snapshot.applied, Some(next.clone()));
-        cx.arm_timeout(PartId::Journal, op, Micros(1));
-        self.deferred = Some(fetched);
+        self.fetches.defer(cx, fetched);
         None
     }
 
-    /// Returns the operation under whose timeout a page waits to be stored.
-    pub fn deferred_op(&self) -> Option<OpId> {
-        self.deferred.as_ref().map(|it| it.from.op)
-    }
-
     pub fn take_deferred(&mut self) -> Option<Fetched> {
-        self.deferred.take()
+        self.fetches.take_deferred()
     }
 
     /// Takes a fetched step, which is committed because its source has applied it.
@@ -416,15 +375,8 @@ impl Follower {
         (journal.needs_snapshot, journal.paused_until) = (is_for_space, cx.now().mono + FETCH_BACKOFF);
     }
 
-    /// Whether the page of a fetch should have come even over a narrow link.
-    pub fn is_overdue(&self, op: OpId, now: Micros) -> bool {
-        self.fetches.get(op).is_some_and(|fetch| fetch.sent_at + PAGE_OVERDUE_AFTER <= now)
-    }
-
     pub fn end_fetch(&mut self, id: JournalId) {
-        if let Some(op) = self.journals.get_mut(id).fetch.take() {
-            self.fetches.remove(op);
-        }
+        self.fetches.end(id);
     }
 
     /// Gives up a source that is silent or cannot help. The next owner that reports a later step is asked. A
@@ -437,21 +389,10 @@ impl Follower {
 
     /// Returns the journals that wait for their turn to fetch, if there is room for several.
     pub fn waiting_to_fetch(&self, now: Micros) -> Vec<JournalId> {
-        if self.fetches.len() >= FETCH_COUNT_MAX / 2 {
+        if self.fetches.count() >= FETCH_COUNT_MAX / 2 {
             return Vec::new();
         }
-        self.journals.ids(&|_, journal| journal.commit.is_some() && journal.may_fetch(now))
-    }
-
-    /// Returns the journal and the source of a fetch.
-    pub fn fetch_of(&self, op: OpId) -> Option<(JournalId, MemberId)> {
-        self.fetches.get(op).map(|fetch| (fetch.id, fetch.source))
-    }
-
-    /// Lists the fetches that heartbeats should ask about.
-    pub fn list_outstanding(&self, cx: &Context, list: &mut Vec<Outstanding>) {
-        let late = self.fetches.iter().filter(|(_, it)| cx.transport.is_late(it.source, it.sent_at));
-        list.extend(late.map(|(op, it)| Outstanding { to: it.source, id: it.id, op, attempt: 0 }));
+        self.journals.ids(&|id, it| it.commit.is_some() && it.paused_until <= now && !self.fetches.has(id))
     }
 
     // --- steps whose commit is not known ---
@@ -520,8 +461,7 @@ impl Follower {
 
     /// Forgets all that it has learned about a journal.
     pub fn reset(&mut self, id: JournalId) {
-        self.end_fetch(id);
-        self.deferred.take_if(|it| it.from.id == id);
+        self.fetches.forget(id);
         let journal = self.journals.get_mut(id);
         *journal = CatchUp { since: journal.since, shortage: journal.shortage, ..CatchUp::default() };
     }
@@ -563,8 +503,8 @@ impl Follower {
     }
 
     #[inline]
-    pub fn op_count(&self) -> usize {
-        self.fetches.len() + usize::from(self.deferred.is_some())
+    pub fn fetches(&self) -> &Fetches {
+        &self.fetches
     }
 
     pub fn journals(&self) -> impl Iterator<Item = JournalId> {
@@ -584,10 +524,6 @@ impl CatchUp {
         let new = || (is_disk_low && has_grown).then(|| Shortage::new(cx, id, total_bytes, None));
         self.shortage = renewed.or_else(new);
         !(is_disk_low && has_grown) && self.shortage.is_none_or(|it| it.missing_bytes(cx, id) == 0)
-    }
-
-    fn may_fetch(&self, now: Micros) -> bool {
-        self.fetch.is_none() && self.paused_until <= now
     }
 
     fn position_of(&self, member: MemberId) -> Option<&Position> {

@@ -37,6 +37,8 @@ pub type Target = (JournalId, MemberId, StepId);
 pub struct Lag {
     behind: ByJournal<Behind>,
     behind_count: usize,
+    /// It has lacked more than one page of a journal. The fetches of the others wait behind those pages.
+    is_far: bool,
     /// A committed step that each journal has lacked, and since when.
     lacking: VecMap<JournalId, (StepId, Micros)>,
     /// The bytes and the number of the journals that have caught up while others are still behind.
@@ -50,8 +52,6 @@ struct Behind {
     state: State,
     /// It has found steps that it lacks.
     has_gap: bool,
-    /// More than one page of them.
-    is_far: bool,
     done_bytes: u64,
     /// The fetched steps and their bytes, by which the rest is estimated.
     steps: (u64, u64),
@@ -202,7 +202,7 @@ impl Lag {
                 && behind.round.fetching_since.is_none_or(|since| now < since + CATCH_UP_ROUND_MAX)
                 && !(is_fetching && follower.needs_snapshot(cx, id));
             if has_caught_up || !is_judged(cx, id) {
-                self.end(id);
+                self.end(cx, id);
                 continue;
             }
             if has_void_data(cx) {
@@ -219,7 +219,7 @@ impl Lag {
             if let State::Fetching(source, step) = behind.state {
                 behind.has_gap = true;
                 behind.round.fetching_since.get_or_insert(now);
-                behind.is_far |= step.index > cx.store.journal(id).applied().index + NEAR_COUNT_MAX;
+                self.is_far |= step.index > cx.store.journal(id).applied().index + NEAR_COUNT_MAX;
                 if is_fetching {
                     continue;
                 }
@@ -234,11 +234,15 @@ impl Lag {
         targets
     }
 
-    fn end(&mut self, id: JournalId) {
+    fn end(&mut self, cx: &mut Context, id: JournalId) {
         let (done_bytes, (bytes, count)) = (self.behind.get_mut(id).done_bytes, self.finished);
         self.behind.remove(id);
         self.lacking.remove(&id);
         self.behind_count -= 1;
+        self.is_far &= self.behind_count > 0;
+        if self.behind_count == 0 && bytes + done_bytes >= u64::from(cx.config().catch_up.page_bytes_min) {
+            cx.tell_control(ToControl::Fetched);
+        }
         self.finished = match self.behind_count {
             0 => (0, 0),
             _ => (bytes + done_bytes, count + u64::from(done_bytes > 0)),
@@ -266,8 +270,8 @@ impl Lag {
 
     /// Whether it has been fetching for so long that no request should wait for it.
     pub fn is_far_behind(&self, cx: &Context, id: JournalId) -> bool {
-        let is_far = |behind: &Behind| behind.is_far && behind.since + LEADER_BEHIND_MAX <= cx.now().mono;
-        self.behind_count > 0 && self.behind.get(id).is_some_and(is_far)
+        let has_waited = |behind: &Behind| behind.since + LEADER_BEHIND_MAX <= cx.now().mono;
+        self.is_far && self.behind.get(id).is_some_and(has_waited)
     }
 
     /// Counts a page that the follower is about to store. `commit` is the step that it has to reach.
@@ -292,7 +296,7 @@ impl Lag {
             }
             _ => {}
         }
-        behind.is_far |= behind.left_bytes > Some(0);
+        self.is_far |= behind.left_bytes > Some(0);
     }
 
     /// Returns the bytes of the journals in which it lacks steps. Those without a page yet count as average ones.

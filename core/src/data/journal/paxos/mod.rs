@@ -87,6 +87,7 @@
 mod acceptor;
 mod comparison;
 mod fetch_source;
+mod fetches;
 mod follower;
 mod forks;
 mod lag;

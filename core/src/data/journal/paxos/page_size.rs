@@ -8,7 +8,7 @@ use crate::data::catch_up::CatchUpLimits;
 use crate::data::timing::{PAGE_SIZE_KEPT_FOR, PAGE_TIME};
 
 /// A single page has at least this part of the least size of all pages together.
-const SMALLEST_PART: u32 = 4;
+pub const SMALLEST_PART: u32 = 4;
 
 #[derive(Debug, Clone, Default)]
 pub struct PageSize {
@@ -18,6 +18,8 @@ pub struct PageSize {
     base: Micros,
     /// When the last page came.
     arrived_at: Micros,
+    /// How long that has taken.
+    took: Micros,
 }
 
 impl PageSize {
@@ -30,11 +32,17 @@ impl PageSize {
         (self.bytes / (other_count as u32 + 1)).max(limits.page_bytes_min / SMALLEST_PART)
     }
 
+    /// Whether the link has room for a page of that size while `other_count` are in flight. A page has at least
+    /// one step or record, so it can be far larger than it was asked to be.
+    pub fn has_room(&self, page_bytes: usize, other_count: usize) -> bool {
+        other_count == 0 || self.took <= PAGE_TIME || page_bytes * (other_count + 1) <= self.bytes as usize
+    }
+
     /// Learns from a page that was asked for at `sent_at`. Only one that `is_full` shows what the link can do.
     pub fn on_page(&mut self, now: Micros, limits: &CatchUpLimits, sent_at: Micros, is_full: bool) {
         let took = now.since(sent_at);
         self.base = if self.bytes <= limits.page_bytes_min { took } else { self.base.min(took) };
-        self.arrived_at = now;
+        (self.arrived_at, self.took) = (now, took);
         if took > self.base + PAGE_TIME + PAGE_TIME {
             self.bytes = (self.bytes / 2).max(limits.page_bytes_min);
         } else if is_full && took <= self.base + PAGE_TIME {
@@ -70,6 +78,16 @@ mod tests {
     #[test]
     fn pages_stay_small_at_six_megabits() {
         assert!(settled_sizes(1, 750).iter().all(|bytes| *bytes <= 128 << 10));
+    }
+
+    #[test]
+    fn pages_beyond_their_size_go_one_at_a_time_on_a_narrow_link() {
+        let (limits, mut size) = (CatchUpLimits::of_shard(1), PageSize::default());
+        size.next(Micros(0), &limits, 0);
+        assert!(size.has_room(200 << 10, 5));
+        size.on_page(Micros::from_millis(270), &limits, Micros(0), false);
+        assert!(size.has_room(200 << 10, 0) && size.has_room(1 << 10, 5));
+        assert!(!size.has_room(200 << 10, 1));
     }
 
     #[test]

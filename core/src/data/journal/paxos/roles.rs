@@ -4,7 +4,8 @@
 use super::acceptor::{self, Acceptor};
 use super::comparison::{self, Comparison, Positions};
 use super::fetch_source::FetchSource;
-use super::follower::{Applied, Fetched, Follower};
+use super::fetches::Fetched;
+use super::follower::{Applied, Follower};
 use super::forks;
 use super::lag::{Lag, Target};
 use super::leader::{Action, Demand, Leader, LeaderStatus};
@@ -216,6 +217,9 @@ impl<M: StateMachine> Paxos<M> {
                 self.step_down(cx, machine, id, Decline::Refused(RefusedWhy::Refilling))
             }
             Action::CatchUp => {}
+            Action::Prepare if self.lag.is_far_behind(cx, id) => {
+                self.step_down(cx, machine, id, Decline::Refused(RefusedWhy::Refilling))
+            }
             Action::Prepare => self.prepare(cx, machine, id, Members::new()),
             Action::Recover(step) => self.propose(cx, machine, id, step, true),
             Action::Import(name, pages) => return Some(Turn::Import(name, pages)),
@@ -330,7 +334,7 @@ impl<M: StateMachine> Paxos<M> {
         if let RefusedWhy::StaleEpoch(epoch) = why {
             cx.saw_epoch(from.member, epoch);
         }
-        if let Some((id, _)) = self.follower.fetch_of(from.op) {
+        if let Some((id, _)) = self.follower.fetches().get(from.op) {
             // This disk has become low, and the source's records are larger than those that they would replace.
             if why == RefusedWhy::DiskFull && cx.store.journal(id).state.side.is_some() {
                 self.follower.on_disk_error(cx, id, &lsm::Error::NoSpace, None);
@@ -790,10 +794,10 @@ impl<M: StateMachine> Paxos<M> {
 
     /// A deferred page is due, or the time of a fetch is over unless its page is arriving.
     pub fn on_deadline(&mut self, cx: &mut Context, machine: &mut M, op: OpId) {
-        if self.follower.deferred_op() == Some(op) {
+        if self.follower.fetches().is_deferred(op) {
             return self.store_deferred(cx, machine);
         }
-        let Some((id, source)) = self.follower.fetch_of(op) else { return };
+        let Some((id, source)) = self.follower.fetches().get(op) else { return };
         match cx.transport.is_receiving(source, id.partition) {
             true => cx.arm_timeout(PartId::Journal, op, FETCH_TIMEOUT),
             false => self.give_up_fetch(cx, machine, id, false),
@@ -810,18 +814,20 @@ impl<M: StateMachine> Paxos<M> {
 
     /// Lists what the next heartbeats should say. Returns whether any role waits for a peer.
     pub fn list_outstanding(&self, cx: &Context, list: &mut Vec<Outstanding>) -> bool {
-        self.follower.list_outstanding(cx, list);
-        self.leader.list_outstanding(cx, list) || self.follower.op_count() > 0 || self.read_index.has_rounds()
+        self.follower.fetches().list_outstanding(cx, list);
+        self.leader.list_outstanding(cx, list)
+            || self.follower.fetches().op_count() > 0
+            || self.read_index.has_rounds()
     }
 
     /// Gives up a late fetch if its source is silent. On a narrow link the page itself may cause that silence.
     /// So a node that is far behind waits longer, for no request waits for it.
     pub fn check_source(&mut self, cx: &mut Context, machine: &mut M, op: OpId) {
-        if let Some((id, source)) = self.follower.fetch_of(op)
+        if let Some((id, source)) = self.follower.fetches().get(op)
             && cx.transport.is_silent(source, id.partition)
             && (!self.lag.is_far_behind(cx, id)
                 || cx.transport.is_gone(source, id.partition)
-                || self.follower.is_overdue(op, cx.now().mono))
+                || self.follower.fetches().is_overdue(op, cx.now().mono))
         {
             self.give_up_fetch(cx, machine, id, false);
         }
@@ -836,7 +842,7 @@ impl<M: StateMachine> Paxos<M> {
                 number,
                 self.follower.truncate_to(id),
             );
-        } else if let Some((id, _)) = self.follower.fetch_of(op) {
+        } else if let Some((id, _)) = self.follower.fetches().get(op) {
             self.follower.end_fetch(id);
             self.catch_up(cx, machine, id);
         }
@@ -862,13 +868,13 @@ impl<M: StateMachine> Paxos<M> {
     pub fn has_op(&self, op: OpId) -> bool {
         self.leader.journal_of(op).is_some()
             || self.read_index.has_op(op)
-            || self.follower.fetch_of(op).is_some()
-            || self.follower.deferred_op() == Some(op)
+            || self.follower.fetches().get(op).is_some()
+            || self.follower.fetches().is_deferred(op)
     }
 
     #[inline]
     pub fn op_count(&self) -> usize {
-        self.leader.op_count() + self.follower.op_count() + self.read_index.op_count()
+        self.leader.op_count() + self.follower.fetches().op_count() + self.read_index.op_count()
     }
 
     /// Returns the journals of which any role keeps state, some of them more than once.
