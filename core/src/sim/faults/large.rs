@@ -17,6 +17,8 @@ use alloc::vec::Vec;
 const FILL_COUNT: u32 = 400;
 /// The bytes that a narrow link passes in a millisecond. A copy takes over three seconds.
 const NARROW_RATE: u32 = 240;
+/// 6 Mbit/s. The smallest pages are made for that: on such a link, owners serve while one of them catches up.
+const SERVING_RATE: u32 = 750;
 /// How long a request may take.
 const PATIENCE_MS: u32 = 1_500;
 
@@ -37,16 +39,27 @@ enum Scene {
     NewDisk,
     /// Owners are killed, paused and cut off under writes. Then all are awaited, and one stops.
     Faults,
+    /// An owner that needs a copy returns, and crashes again and again while it copies.
+    InterruptedCopy,
 }
 
 /// The rest of a seed by this number is its scene.
-pub(crate) const LARGE_SCENE_COUNT: u64 = 8;
+pub(crate) const LARGE_SCENE_COUNT: u64 = 9;
 
 impl Scene {
     fn of(seed: u64) -> Scene {
         use Scene::*;
-        let all =
-            [Return, RollingRestart, OrderedStart, Growth, JoinBesideFailure, HalfFullDisk, NewDisk, Faults];
+        let all = [
+            Return,
+            RollingRestart,
+            OrderedStart,
+            Growth,
+            JoinBesideFailure,
+            HalfFullDisk,
+            NewDisk,
+            Faults,
+            InterruptedCopy,
+        ];
         all[(seed % LARGE_SCENE_COUNT) as usize]
     }
 }
@@ -71,11 +84,12 @@ pub(crate) fn options(seed: u64) -> Options {
         mode: Mode::Strong,
         clients: 3,
         keys: 12,
-        load: 8,
+        // The requests through joiners are not judged.
+        load: if joiners > 0 { 16 } else { 8 },
         value_bytes_max: 100,
         faults: FaultLevels::NONE,
         power_cut: false,
-        memtable_bytes: if is_tight { 32 << 10 } else { 256 << 10 },
+        memtable_bytes: if is_tight || scene == Scene::InterruptedCopy { 32 << 10 } else { 256 << 10 },
         ..plain
     }
 }
@@ -89,12 +103,17 @@ pub(crate) fn script(options: &Options) -> Script {
     }
     let (at, mut nodes) = form(options, &script, |_| key_of(0, ""));
     random.shuffle(&mut nodes[..usize::from(options.nodes.min(3))]);
-    let journals = if scene == Scene::HalfFullDisk { 1 } else { [1, 1, 6][random.below(3) as usize] };
+    let (journals, fill_count) = match scene {
+        Scene::HalfFullDisk | Scene::InterruptedCopy => (1, FILL_COUNT),
+        // A joiner gains only some of the journals. If none of those were large, it would be a voter at once.
+        Scene::JoinBesideFailure => (8, 4 * FILL_COUNT),
+        _ => ([1, 1, 6][random.below(3) as usize], FILL_COUNT),
+    };
     let joiners = (options.nodes..options.node_count()).map(NodeIndex).collect();
     let mut draft = Draft { random, script, nodes, joiners, at };
     draft.strain(Strain::Journals(journals));
     draft.strain(Strain::Await(None));
-    draft.fill(FILL_COUNT);
+    draft.fill(fill_count);
     draft.act(Action::Load(options.load));
     draft.wait(500, 2_500);
     draft.add(scene);
@@ -132,8 +151,11 @@ impl Draft {
                 for node in self.nodes.clone() {
                     self.stop(node);
                     self.strain(Strain::Narrow(0));
-                    self.fill(FILL_COUNT / 2);
-                    self.start(node);
+                    // Writes that wait for the failover would become one step, which fills the link for long.
+                    self.wait(1_000, 1_000);
+                    self.fill(FILL_COUNT);
+                    self.strain(Strain::Narrow(SERVING_RATE));
+                    self.act(Action::Start(node));
                     self.strain(Strain::Await(Some(node)));
                 }
             }
@@ -172,10 +194,26 @@ impl Draft {
                 self.stop_another_when_ready();
             }
             Scene::Faults => {
-                (0..self.random.between(1, 3)).for_each(|_| self.fault());
+                (0..self.random.between(0, 2)).for_each(|_| self.fault());
+                // Faults in a row may leave no majority. The writes that pile up would fill a narrow link.
+                self.wait(1_500, 1_500);
+                self.strain(Strain::Await(None));
+                self.fault();
                 self.strain(Strain::Narrow(NARROW_RATE));
                 // A node that was not restarted is taken for ready until it has heard what it has missed.
                 self.wait(1_500, 1_500);
+                self.stop_another_when_ready();
+            }
+            Scene::InterruptedCopy => {
+                self.stop(first);
+                (0..3).for_each(|_| self.fill(FILL_COUNT));
+                for _ in 0..self.random.between(1, 3) {
+                    self.start(first);
+                    self.wait(500, 4_000);
+                    self.stop(first);
+                    self.wait(10, 500);
+                }
+                self.start(first);
                 self.stop_another_when_ready();
             }
         }
@@ -199,6 +237,8 @@ impl Draft {
         };
         pairs.iter().for_each(|(begin, _)| self.act(begin.clone()));
         (0..self.random.between(1, 3)).for_each(|_| self.fill(FILL_COUNT));
+        // The writes through that node time out. They would fill its link when it is back.
+        self.wait(1_200, 1_200);
         pairs.into_iter().for_each(|(_, end)| self.act(end));
     }
 
