@@ -25,6 +25,7 @@ impl Store {
             Some(bytes) => self.batch.put(hint_key, bytes, false),
             None => self.batch.delete(hint_key),
         }
+        self.reads.on_written(hint_key);
         let ticket = self.write(|| match new.map(Cell::decode) {
             None => Purpose::Removal,
             Some(Ok(cell)) => purpose_of_cell(None, &cell),

@@ -515,6 +515,7 @@ impl Store {
         purpose: impl FnOnce() -> Purpose,
     ) -> Result<Ticket, lsm::Error> {
         self.annotate(TreeChange::Cell(*change));
+        self.reads.on_written(cell_key);
         let ticket = self.write(purpose)?;
         if !self.rebuild.takes(cell_key, change.old, change.new) {
             self.trees.apply(now.mono + Micros(4 * transfer.0), change, self.sabotage);

@@ -57,7 +57,8 @@ impl Reads {
 }
 
 impl Reads {
-    /// A key is written without waiting for its read, as the records of a decided step are.
+    /// A key is written without waiting for its read, as the records of a decided step are. So is a cell if
+    /// one waiter of the read before has begun this one, and a later waiter writes.
     #[inline]
     pub(super) fn on_written(&mut self, engine_key: &[u8]) {
         if self.count > 0 && self.waiting.contains_key(engine_key) {

@@ -1,8 +1,8 @@
 //! What a shard keeps on its disk.
 
-use super::key::cell_key;
+use super::key::{cell_key, hint_key};
 use super::{Store, StoredCell};
-use crate::base::{Epoch, KeyspaceId, Now, PartitionId};
+use crate::base::{Epoch, KeyspaceId, MemberId, Now, PartitionId};
 use crate::data::io::{Outbox, Output, WorkDone};
 use crate::data::pending::{Continuations, PartId};
 use crate::data::tests::cell;
@@ -105,4 +105,31 @@ fn a_record_that_is_written_and_flushed_during_its_read_is_read_again() {
     let (work, done) = run_read(&mut out, &mut disk);
     let read = store.on_read(&mut out, work, done).unwrap();
     assert_eq!(store.value_of(&read).unwrap().unwrap(), "new");
+}
+
+#[test]
+fn a_cell_or_hint_that_is_written_and_flushed_during_its_read_is_read_again() {
+    for is_hint in [false, true] {
+        let (mut disk, mut out, cache) = (MemoryDisk::default(), Outbox::default(), &mut BlockCache::new(0));
+        let options = Options { row_bytes: 0, ..Options::default() };
+        let mut store = Store::open(&mut disk, cache, options, 0, None).unwrap().0;
+        let place = cell_key(PartitionId(3), KeyspaceId(0), 9, b"k");
+        let key = if is_hint { hint_key(MemberId(1), &place) } else { place };
+        let [old, new] = [b"old", b"new"].map(|value| StoredCell::decode(cell(Some(value))).unwrap());
+        let write =
+            |store: &mut Store, disk: &mut MemoryDisk, held: Option<&StoredCell>, new: &StoredCell| {
+                match is_hint {
+                    true => store.put_hint(&key, held.map(|it| &it.bytes), Some(&new.bytes)).unwrap(),
+                    false => store.put_cell(Purpose::Adding, Now::default(), &key, held, new).unwrap(),
+                };
+                flush(store, disk);
+            };
+        write(&mut store, &mut disk, None, &old);
+        let miss = store.read(&key).unwrap_err();
+        store.read_later(&mut out, &key, miss, Continuations::new(PartId::Scan).add(()));
+        let Some(Output::Work { id, work }) = out.pop() else { panic!("a read") };
+        let WorkDone::Read(done) = work.run(&mut disk, cache) else { panic!("a read") };
+        write(&mut store, &mut disk, Some(&old), &new);
+        assert!(store.on_read(&mut out, id, done).is_none(), "what it has found is stale");
+    }
 }
