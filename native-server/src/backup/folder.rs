@@ -3,6 +3,7 @@
 
 use super::keys::{Entry, KeysWriter};
 use super::manifest::{MANIFEST_BYTES_MAX, Manifest};
+use super::paced::PacedFile;
 use kvorum_core::ring::Topology;
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
@@ -77,7 +78,7 @@ pub struct Unfinished {
     pub manifest: Manifest,
     folder: PathBuf,
     part: File,
-    keys: KeysWriter<File>,
+    keys: KeysWriter<PacedFile>,
     _lock: File,
 }
 
@@ -95,7 +96,7 @@ impl Unfinished {
         discard(folder)?;
         let part = create_private(&folder.join(MANIFEST_PART))?;
         sync_folder(folder)?;
-        let keys = KeysWriter::new(create_private(&folder.join(KEYS))?);
+        let keys = KeysWriter::new(PacedFile::new(create_private(&folder.join(KEYS))?));
         Ok(Unfinished { manifest, folder: folder.to_owned(), part, keys, _lock: lock })
     }
     /// Adds an entry.
@@ -107,7 +108,7 @@ impl Unfinished {
     pub fn finish(mut self) -> Result<Manifest, String> {
         let (keys, part) = (self.folder.join(KEYS), self.folder.join(MANIFEST_PART));
         self.manifest.keys = self.keys.end_block().map_err(io_failure("write", &keys))?;
-        self.keys.out.sync_all().map_err(io_failure("sync", &keys))?;
+        self.keys.out.file.sync_all().map_err(io_failure("sync", &keys))?;
         let text = self.manifest.encode().map_err(|error| error.to_string())?;
         self.part.write_all(&text).and_then(|()| self.part.sync_all()).map_err(io_failure("write", &part))?;
         sync_folder(&self.folder)?;

@@ -8,6 +8,7 @@
 mod folder;
 pub(crate) mod keys;
 mod manifest;
+mod paced;
 mod stream;
 
 mod contents;
@@ -19,6 +20,7 @@ pub use contents::Contents;
 pub use folder::{Unfinished, claim_folder, io_failure, local_folder, sync_folder};
 pub use keys::Entry;
 pub use manifest::Manifest;
+pub use paced::PacedFile;
 pub use reading::Backup;
 pub use stream::Streaming;
 

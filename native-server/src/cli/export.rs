@@ -5,6 +5,7 @@ use super::client::{Answer, Client, patiently};
 use super::status::Status;
 use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, complain};
 use crate::admin::{Entry, Page, Part, read_entries};
+use crate::backup::PacedFile;
 use bytes::Bytes;
 use clap::Args;
 use csv::QuoteStyle;
@@ -56,20 +57,20 @@ pub struct ExportOptions {
 }
 
 enum Target {
-    Lines(BufWriter<File>),
+    Lines(BufWriter<PacedFile>),
     Csv(Box<Table>),
 }
 
 /// A CSV file that is being written.
 struct Table {
-    out: csv::Writer<BufWriter<File>>,
+    out: csv::Writer<BufWriter<PacedFile>>,
     is_for_spreadsheet: bool,
     /// Cells that a spreadsheet may run.
     formula_count: u64,
 }
 
 impl Table {
-    fn begin(mut file: BufWriter<File>, is_for_spreadsheet: bool) -> Table {
+    fn begin(mut file: BufWriter<PacedFile>, is_for_spreadsheet: bool) -> Table {
         let (suffix, quotes) =
             if is_for_spreadsheet { (TEXT_SUFFIX, QuoteStyle::Always) } else { ("", QuoteStyle::Necessary) };
         // Errors here come again with the first row. Without the byte-order mark, Excel reads a code page.
@@ -109,14 +110,14 @@ impl Target {
         }
     }
     fn finish(self) -> Result<(), String> {
-        let file = match self {
+        let written = match self {
             Target::Lines(out) => out.into_inner().map_err(|error| error.to_string())?,
             Target::Csv(table) => {
                 let out = table.out.into_inner().map_err(|error| error.to_string())?;
                 out.into_inner().map_err(|error| error.to_string())?
             }
         };
-        file.sync_all().map_err(|error| error.to_string())
+        written.file.sync_all().map_err(|error| error.to_string())
     }
 }
 
@@ -217,7 +218,7 @@ pub fn run(options: &ExportOptions) -> u8 {
     part.push(".part");
     let part = PathBuf::from(part);
     let file = match File::create(&part) {
-        Ok(file) => BufWriter::with_capacity(1 << 20, file),
+        Ok(file) => BufWriter::with_capacity(1 << 20, PacedFile::new(file)),
         Err(error) => {
             complain(format!("{} cannot be written: {error}", part.display()));
             return NOT_DONE;

@@ -1,8 +1,8 @@
 //! Bytes that are written once and then read once. The first stay in memory, and the rest go to temporary files
 //! without names. Each file is freed as soon as it is read, so their disk can take what is made of them.
 
+use crate::backup::PacedFile;
 use std::collections::VecDeque;
-use std::fs::File;
 use std::io::{self, Read, Seek, Write};
 use std::path::Path;
 
@@ -14,7 +14,7 @@ pub struct Spool<'a> {
     memory: VecDeque<u8>,
     memory_bytes_max: usize,
     file_bytes_min: u64,
-    files: VecDeque<File>,
+    files: VecDeque<PacedFile>,
     /// The last file ends when so many bytes are written to all of them.
     file_end: u64,
     written_bytes: u64,
@@ -28,7 +28,7 @@ impl<'a> Spool<'a> {
 
     /// Ends the writing, and begins the reading.
     pub fn rewind(&mut self) -> io::Result<()> {
-        self.files.iter_mut().try_for_each(File::rewind)
+        self.files.iter_mut().try_for_each(|it| it.file.rewind())
     }
 }
 
@@ -38,7 +38,7 @@ impl Write for Spool<'_> {
             return self.memory.write(bytes);
         }
         if self.written_bytes >= self.file_end {
-            self.files.push_back(tempfile::tempfile_in(self.folder)?);
+            self.files.push_back(PacedFile::new(tempfile::tempfile_in(self.folder)?));
             self.file_end = self.written_bytes + self.file_bytes_min.max(self.written_bytes / FILE_PART);
         }
         let count = self.files.back_mut().expect("the first write beyond memory makes one").write(bytes)?;
@@ -54,8 +54,8 @@ impl Write for Spool<'_> {
 impl Read for Spool<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut count = self.memory.read(buffer)?;
-        while let Some(file) = self.files.front_mut().filter(|_| count == 0 && !buffer.is_empty()) {
-            count = file.read(buffer)?;
+        while let Some(first) = self.files.front_mut().filter(|_| count == 0 && !buffer.is_empty()) {
+            count = first.file.read(buffer)?;
             if count == 0 {
                 self.files.pop_front();
             }
@@ -78,7 +78,7 @@ mod tests {
         spool.rewind().unwrap();
         let mut read = vec![0; 600_000];
         spool.read_exact(&mut read).unwrap();
-        let held: u64 = spool.files.iter().map(|file| file.metadata().unwrap().len()).sum();
+        let held: u64 = spool.files.iter().map(|it| it.file.metadata().unwrap().len()).sum();
         assert!(held < 420_000, "{held} bytes are still on the disk");
         spool.read_to_end(&mut read).unwrap();
         assert!(read == bytes && spool.files.is_empty());
