@@ -108,8 +108,8 @@ impl Detector {
         &self.round_trips
     }
 
-    /// Measures them anew, as after a start. Answers that have waited behind a copy would make its source seem
-    /// far away, and so delay the failover if that stops next.
+    /// Resets the round-trip estimates. Probe answers queue behind the pages of a copy and inflate them, which
+    /// would delay the failover if the copy's source stops next.
     pub fn forget_round_trips(&mut self, now: Micros) {
         self.round_trips.forget(now);
     }

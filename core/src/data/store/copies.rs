@@ -148,7 +148,7 @@ impl Store {
         Ok(())
     }
 
-    /// Has the write of that ticket flushed. Returns what to tell a writer that has to wait for it.
+    /// Starts the flush of the memtable with that ticket. Returns the error for a writer that waits for it.
     fn flush_through(&mut self, ticket: Ticket) -> lsm::Error {
         if self.db.is_in_active(ticket) {
             self.db.freeze();

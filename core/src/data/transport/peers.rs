@@ -37,7 +37,7 @@ impl Peers {
         self.rank_last(peer, now + PEER_SLOW_FOR);
     }
 
-    /// Has a peer asked last until that time, or until it answers.
+    /// Ranks a peer last until that time, or until it answers.
     pub fn rank_last(&mut self, peer: MemberId, until: Micros) {
         let known = self.known.entry(peer).or_insert(Peer { usual: HEDGE_FIRST, slow_until: until });
         known.slow_until = known.slow_until.max(until);
