@@ -1,6 +1,6 @@
 //! Simulated scenes that are on the list of known faults, which takes only integration tests.
 
-use kvorum_core::sim::{Checker, Profile, run};
+use kvorum_core::sim::{Action, Checker, Profile, Script, Strain, run};
 use kvorum_tests::burst::is_single_burst;
 
 /// About a third of these runs show the fault, so some do wherever a change of the core moves the seeds.
@@ -16,4 +16,27 @@ fn a_burst_in_a_single_keyspace_is_answered_in_time() {
         run_count += 1;
     }
     assert_eq!(run_count, 30, "too few seeds have the scene");
+}
+
+/// These are the rolling restarts of the profile `large` in a single keyspace, at 1 Mbit/s instead of 6. Few of them
+/// show the fault, so the test takes many.
+#[test]
+fn a_node_that_catches_up_on_a_slow_link_holds_up_no_request() {
+    let large = Profile::named("large").expect("a profile keeps its name");
+    let [single, usual, slow] =
+        [Strain::Single, Strain::Narrow(750), Strain::Narrow(125)].map(Action::Strain);
+    let has = |script: &Script, action: &Action| script.lines.iter().any(|line| line.action == *action);
+    let scenes = (0..2_000).map(|seed| large.draw(seed));
+    let restarts = scenes.filter(|(_, script)| has(script, &single) && has(script, &usual));
+    let mut run_count = 0;
+    for (options, mut script) in restarts.take(40) {
+        for line in script.lines.iter_mut().filter(|line| line.action == usual) {
+            line.action = slow.clone();
+        }
+        let report = run(options, script);
+        assert!(report.violations.iter().all(|it| it.checker == Checker::Progress), "{report:?}");
+        assert_eq!(report.violations, [], "the catch-up has held up requests in seed {}", report.seed);
+        run_count += 1;
+    }
+    assert_eq!(run_count, 40, "too few seeds have the scene");
 }
