@@ -148,3 +148,16 @@ fn nothing_is_sent_once_nobody_listens() {
     world.run(1_000);
     assert!(world.held_back.is_empty());
 }
+
+#[test]
+fn the_feed_goes_on_when_most_owners_of_a_partition_change_at_once() {
+    let mut world = listening(5, 3);
+    let (partition, owners) = world.place("a");
+    let next: Vec<_> = (0..5).filter(|member| !owners[1..].contains(member)).map(MemberId).collect();
+    world.run(6_000);
+    world.decide(partition, |state| state.next = next.iter().copied().collect());
+    world.run(2_000);
+    world.put(0, 0, "{a}1");
+    world.run(6_000);
+    (0..5).for_each(|member| assert_eq!(told(&world, member), ["{a}1"]));
+}

@@ -36,8 +36,9 @@ struct Cursor {
     position: StepId,
     /// Its index at the last poll.
     polled_index: u64,
-    /// Of the first poll.
-    began_at: Option<Micros>,
+    /// The last poll whose answers from a majority the position has reached, or else the first poll. It still
+    /// holds when the owners change, so new owners have time to answer.
+    confirmed_at: Option<Micros>,
     /// The index behind which it has asked for steps since the last poll.
     missed: Option<u64>,
     owners: VecMap<MemberId, Owner>,
@@ -77,6 +78,15 @@ impl Cursor {
         step.cmp(&self.position) != step.index.cmp(&self.position.index)
     }
 
+    /// Moves `confirmed_at` forward, by the answers of the present owners.
+    fn confirm(&mut self, cx: &Context, id: JournalId) {
+        let polls = self.owners.values().map(|owner| owner.reached);
+        self.confirmed_at = polls.fold(self.confirmed_at, |last, poll| {
+            let is_later = Some(poll) > last && self.has_majority(cx, id, &|it| it.reached >= poll);
+            if is_later { Some(poll) } else { last }
+        });
+    }
+
     fn has_majority(&self, cx: &Context, id: JournalId, counts: &dyn Fn(&Owner) -> bool) -> bool {
         electorate(cx, id.partition).is_decided(|member| self.owners.get(&member).is_some_and(counts))
     }
@@ -97,10 +107,11 @@ impl Listener {
         if now < self.polled_at + FEED_POLL_EVERY {
             return;
         }
-        let is_recent = |at: Micros| now < at + FEED_UNCONFIRMED_MAX;
+        for id in self.cursors.keys().collect::<Vec<_>>() {
+            self.cursors.get_mut(id).confirm(cx, id);
+        }
         let is_sound = |(id, cursor): (JournalId, &Cursor)| {
-            let is_confirmed = cursor.began_at.is_some_and(is_recent)
-                || cursor.has_majority(cx, id, &|it| is_recent(it.reached));
+            let is_confirmed = cursor.confirmed_at.is_some_and(|at| now < at + FEED_UNCONFIRMED_MAX);
             // A keyspace that does not sync each write may lose steps with the power.
             is_confirmed && !cursor.has_majority(cx, id, &|it| it.behind == Some(self.polled_at))
         };
@@ -128,7 +139,7 @@ impl Listener {
                 // The journals of a keyspace that is made while the feed is live are followed from their
                 // first step.
                 let (cursor, partition) = (self.cursors.get_mut(id), id.partition);
-                cursor.began_at.get_or_insert(self.polled_at);
+                cursor.confirmed_at.get_or_insert(self.polled_at);
                 (cursor.polled_index, cursor.missed) = (cursor.position.index, None);
                 let probed =
                     HeadQuery { number: 0, partition, keyspace, since: cx.partition(partition).since };
