@@ -188,6 +188,11 @@ impl Options {
             options.fill();
         }
         options.use_queues();
+        // With so few owners, requests are refused until the copy after a removal ends. Queues have thousands of
+        // elements, and a round trip for each would take longer than the checker waits after healing.
+        if options.n < 3 && options.leavers > 0 {
+            options.page_cells = options.page_cells.max(16);
+        }
         options
     }
 
