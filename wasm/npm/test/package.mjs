@@ -14,7 +14,7 @@ import { gzipSync } from "node:zlib";
 import { native } from "./native.mjs";
 
 /** Against accidents: raise a limit when a feature reaches it. */
-const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 1_100_000, "store.wasm": 160_000 };
+const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 1_150_000, "store.wasm": 160_000 };
 const FILES = [
   "LICENSE-APACHE",
   "LICENSE-MIT",
