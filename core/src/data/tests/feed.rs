@@ -155,7 +155,7 @@ fn the_feed_goes_on_when_most_owners_of_a_partition_change_at_once() {
     let (partition, owners) = world.place("a");
     let next: Vec<_> = (0..5).filter(|member| !owners[1..].contains(member)).map(MemberId).collect();
     world.run(6_000);
-    world.decide(partition, |state| state.next = next.iter().copied().collect());
+    world.decide(partition, |state| state.next = next.clone());
     world.run(2_000);
     world.put(0, 0, "{a}1");
     world.run(6_000);
