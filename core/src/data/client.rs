@@ -17,7 +17,10 @@ pub const VALUE_BYTES_MAX: u32 = 16 << 20;
 
 /// A write takes a newer stamp at most this long after it began. Clients wait longer before they give up.
 pub(super) const RESTAMP_WITHIN: Micros = Micros::from_millis(500);
-/// The refusal of a strong change that waited longer than that while the node was paused.
+/// A write may have waited this long before it was read. After that its client may be gone, although its
+/// connection looks open.
+pub(super) const WAITED_MAX: Micros = Micros::from_secs(60);
+/// The refusal of a strong change that has waited while the node was paused, and whose client may be gone.
 pub(super) const MAY_BE_OLD: Refusal = Refusal::TryAgain("the node was paused, so this request may be stale");
 
 /// Names a client's request on one node while it is in flight; chosen by the driver.
@@ -29,13 +32,38 @@ pub struct RequestId(pub u64);
 pub struct Request {
     /// In which keyspace.
     pub keyspace: KeyspaceId,
+    /// When the driver has read it, on the monotonic clock.
+    pub came_at: Micros,
     /// When the client gives up, on the monotonic clock. Unfinished by then: [`Refusal::InDoubt`], `NoQuorum` or `TryAgain`.
     pub deadline: Micros,
     /// Set if it may have waited unread, because the node was paused: since when, on the wall clock. Its client may have given
     /// up and written something newer through another node, so it must replace nothing that was written since.
     pub since: Option<Micros>,
+    /// Whether its client awaits the answer. A later hang-up comes as [`super::Input::HungUp`].
+    pub presence: Presence,
     /// What to do.
     pub op: Op,
+}
+
+impl Request {
+    /// Returns a request that has just been read from a connected client, and has `timeout` to succeed.
+    #[inline]
+    pub fn new(keyspace: KeyspaceId, now: Micros, timeout: Micros, op: Op) -> Request {
+        let presence = Presence::Connected;
+        Request { keyspace, came_at: now, deadline: now + timeout, since: None, presence, op }
+    }
+}
+
+/// What a driver knows of the client of a request.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Presence {
+    /// Its connection is open.
+    Connected,
+    /// The driver would not notice a hang-up, as on the HTTP port.
+    #[default]
+    Unknown,
+    /// It has closed its side of the connection.
+    Gone,
 }
 
 /// Who made a request, and what it says beside the operation.
@@ -43,8 +71,20 @@ pub struct Request {
 pub(super) struct Client {
     pub id: RequestId,
     pub keyspace: KeyspaceId,
+    pub came_at: Micros,
     pub deadline: Micros,
     pub since: Option<Micros>,
+    pub presence: Presence,
+}
+
+impl Client {
+    /// Whether it may have given up on a change of strong keys, and written something newer through another
+    /// node. Such keys take changes in any order for as long as those are awaited.
+    #[inline]
+    pub fn may_have_moved_on(&self, wall: Micros) -> bool {
+        let waited_max = if self.presence == Presence::Connected { WAITED_MAX } else { RESTAMP_WITHIN };
+        self.since.is_some_and(|since| wall.since(since) > waited_max)
+    }
 }
 
 /// Who waits for the end of an operation.

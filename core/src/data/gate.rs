@@ -3,7 +3,7 @@
 //! After a start, requests and messages wait here for a moment, until the control plane has compared the data folder with
 //! what the other members know of it (`control/recovery/folder_check.rs`). A folder that is an old copy serves nothing.
 
-use super::client::{Op, Refusal, Request, RequestId};
+use super::client::{Op, Presence, Refusal, Request, RequestId};
 use super::context::Context;
 use crate::base::{MemberId, Micros, Now, PartitionId};
 use crate::message::DataMessage;
@@ -53,6 +53,13 @@ impl Gate {
     pub fn take_requests(&mut self) -> Vec<(Now, RequestId, Request)> {
         core::mem::take(&mut self.requests)
     }
+
+    /// The client of these requests is gone.
+    pub fn on_hung_up(&mut self, first: RequestId, last: RequestId) {
+        let own = self.requests.iter_mut().filter(|(_, id, _)| (first..=last).contains(id));
+        own.for_each(|(.., request)| request.presence = Presence::Gone);
+    }
+
     /// Refuses waiting requests whose time is over.
     pub fn tick(&mut self, cx: &mut Context) {
         let now = cx.now().mono;

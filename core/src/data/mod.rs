@@ -61,7 +61,7 @@ pub use calls::call_from_script;
 pub(crate) use calls::check_call_sizes;
 pub use catch_up::{CatchUpLimits, NoRoom, Progress, Standing};
 pub use client::{
-    KEY_BYTES_MAX, Named, Op, Page, PageEntry, ReadReply, Refusal, Reply, Request, RequestId,
+    KEY_BYTES_MAX, Named, Op, Page, PageEntry, Presence, ReadReply, Refusal, Reply, Request, RequestId,
     VALUE_BYTES_MAX, Wait, Waiter, WriteReply,
 };
 pub use gc::Unconfirmed;

@@ -53,6 +53,7 @@ impl Shard {
         match input {
             Input::Request { id, request } => return self.request(now, id, request),
             Input::HungUp { first, last } => {
+                self.gate.on_hung_up(first, last);
                 self.parts.available.on_hung_up(&self.cx, first, last);
                 self.parts.journals.on_hung_up(first, last);
             }
@@ -199,8 +200,8 @@ impl Shard {
         if self.parts.op_count().max(self.cx.store.read_count()) >= IN_FLIGHT_MAX {
             return self.cx.refuse(id, Refusal::TryAgain("too many requests are in flight"));
         }
-        let Request { keyspace, deadline, since, op } = request;
-        self.parts.on_request(&mut self.cx, Client { id, keyspace, deadline, since }, op);
+        let Request { keyspace, came_at, deadline, since, presence, op } = request;
+        self.parts.on_request(&mut self.cx, Client { id, keyspace, came_at, deadline, since, presence }, op);
     }
     fn on_message(&mut self, from: MemberId, partition: PartitionId, message: DataMessage) {
         if self.gate.holds_messages() {

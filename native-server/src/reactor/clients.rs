@@ -36,7 +36,7 @@ use crate::stream::Stream;
 use crate::tracking::Invalidation;
 use dispatch::{Dispatcher, Mode};
 use kvorum_core::base::{Micros, Now};
-use kvorum_core::data::{Refusal, Reply};
+use kvorum_core::data::{Presence, Refusal, Reply};
 use loading::EarlyClients;
 use mio::Interest;
 use slab::Slab;
@@ -222,6 +222,11 @@ impl Clients {
         if connection.has_task() {
             cx.out.tasks.push_back(TaskEvent::HangUp { connection: place, disconnect });
         }
+    }
+
+    /// Asks the system whether a client is still there, after a pause of this thread.
+    pub fn presence_of(&self, place: u32) -> Presence {
+        self.connections.get(place as usize).map_or(Presence::Gone, |connection| connection.presence(true))
     }
 
     /// How many connections may continue now. If the turn has had its commands, they wait for the next one.

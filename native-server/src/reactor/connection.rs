@@ -31,7 +31,7 @@ use allowance::{Allowance, Side};
 use input::Input;
 use intake::{ARGUMENT_BYTES, Intake};
 use kvorum_core::base::{Micros, Now};
-use kvorum_core::data::{Op, Reply};
+use kvorum_core::data::{Op, Presence, Reply};
 use kvorum_core::value::ANSWER_BYTES_MAX;
 use pipeline::Pipeline;
 use std::io;
@@ -305,9 +305,15 @@ impl Connection {
     pub fn unread_since(&self, now: Now) -> Option<Micros> {
         self.paused.filter(|paused| paused.holds(now)).map(|paused| paused.since)
     }
-    /// Whether the client has closed its side. It asks the system, which knows it before the next poll.
-    pub fn has_hung_up(&self) -> bool {
-        has_hung_up(&self.stream)
+
+    /// Returns whether the client has closed its side. `after_pause` it asks the system, which knows that before
+    /// the next poll.
+    #[inline]
+    pub fn presence(&self, after_pause: bool) -> Presence {
+        match self.disconnect.is_some() || (after_pause && has_hung_up(&self.stream)) {
+            true => Presence::Gone,
+            false => Presence::Connected,
+        }
     }
 
     // Reading.

@@ -15,9 +15,9 @@ use super::throttled::Throttled;
 use crate::command::{Interruption, Moment, Task};
 use kvorum_core::base::{KeyspaceId, Micros, Now};
 use kvorum_core::control::Input as ControlInput;
-use kvorum_core::data::{Input, Op, Refusal, Reply, Request, RequestId};
+use kvorum_core::data::{Input, Op, Presence, Refusal, Reply, Request, RequestId};
 use kvorum_core::node::shard_of;
-use kvorum_core::ring::{ClusterView, Mode};
+use kvorum_core::ring::ClusterView;
 use mio::Poll;
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -25,8 +25,6 @@ use std::sync::Arc;
 
 /// Bytes read from a socket at once.
 const SCRATCH_BYTES: usize = 64 << 10;
-/// After a longer pause, a client may be gone although its connection looks open.
-const IGNORED_PAUSE_MAX: Micros = Micros::from_secs(60);
 
 pub struct Context<'a> {
     pub shared: &'a Arc<Shared>,
@@ -98,8 +96,8 @@ pub enum TaskEvent {
 pub struct TaskOrigin {
     /// Since when its command may have waited unread, on the wall clock.
     pub since: Option<Micros>,
-    /// Its client had not hung up when the task began. Known only if `since` is set.
-    pub is_awaited: bool,
+    /// What was known of its client when the task began.
+    pub presence: Presence,
     pub disconnect: Option<Arc<Disconnect>>,
     pub read_size: ReadSize,
 }
@@ -135,20 +133,17 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Whether a command that has waited unread `since` then counts as new, if its client still waits for it. A strong key
-    /// takes changes in any order while they are unanswered, and has no stamps by which an older one could lose.
-    #[cold]
-    pub fn ignores_pause(&self, keyspace: KeyspaceId, since: Micros) -> bool {
-        let keyspace = self.view.as_ref().and_then(|view| view.topology.keyspace(keyspace));
-        keyspace.is_some_and(|keyspace| keyspace.mode == Mode::Strong)
-            && self.now.wall.since(since) <= IGNORED_PAUSE_MAX
-    }
-
     /// Queues a request for its shard.
     #[inline(always)] // Saves copies of the request.
-    pub fn request(&mut self, waiter: Waiter, (keyspace, op): (KeyspaceId, Op), since: Option<Micros>) {
-        let deadline = self.now.mono + self.shared.settings.tuning.request_time() + transfer_time(&op);
-        let request = Request { keyspace, deadline, since, op };
+    pub fn request(
+        &mut self,
+        waiter: Waiter,
+        (keyspace, op): (KeyspaceId, Op),
+        since: Option<Micros>,
+        presence: Presence,
+    ) {
+        let timeout = self.shared.settings.tuning.request_time() + transfer_time(&op);
+        let request = Request { since, presence, ..Request::new(keyspace, self.now.mono, timeout, op) };
         let shard = match self.out.shards.len() {
             1 => 0,
             count => usize::from(shard_of(&request, self.view.as_deref(), count as u8).0),
@@ -159,7 +154,7 @@ impl<'a> Context<'a> {
     /// Queues a read that was deferred. It counts in `read_turns` until [`Context::end_read`].
     pub fn request_deferred(&mut self, waiter: Waiter, read: (KeyspaceId, Op), size: ReadSize) {
         self.read_turns.begin(self.now.mono, pack(self.thread, waiter), size);
-        self.request(waiter, read, None);
+        self.request(waiter, read, None, Presence::Connected);
     }
 
     /// Ends the turn of a read, if it had one, and updates the size that is expected of the next.

@@ -20,7 +20,7 @@ use super::work_list::WorkList;
 use super::workers::{Job, Workers};
 use crate::command::{Interruption, Task, reply_bytes};
 use kvorum_core::base::{Micros, hash_key};
-use kvorum_core::data::{Op, Refusal, Reply};
+use kvorum_core::data::{Op, Presence, Refusal, Reply};
 use requests::TaskRequests;
 use running::Running;
 use slab::Slab;
@@ -121,14 +121,11 @@ impl Tasks {
         match event {
             TaskEvent::Start { mut task, connection, sequence, mut origin } => {
                 if let Some(blocking) = task.blocking() {
-                    if self.is_stopping
-                        || origin.disconnect.is_some()
-                        || origin.since.is_some() && !origin.is_awaited
-                    {
+                    if self.is_stopping || origin.presence == Presence::Gone {
                         blocking.interrupt(Interruption::Close);
                     }
                     // Its client waits for as long as it takes, so none of its requests is stale.
-                    origin = TaskOrigin { read_size: origin.read_size, ..TaskOrigin::default() };
+                    origin = TaskOrigin { since: None, disconnect: None, ..origin };
                 }
                 self.latest.resize(self.latest.len().max(connection as usize + 1), 0);
                 self.latest[connection as usize] = self.entries.vacant_key() as u32;
@@ -201,10 +198,19 @@ impl Tasks {
                 cx.hang_up(entry.waiter(place as u32, 0), entry.waiter(place as u32, NUMBER_MAX));
                 entry.is_abandoned.get_or_insert_default().store(true, Ordering::Relaxed);
                 if task.respects_newer() {
-                    entry.origin.disconnect = Some(disconnect.clone());
+                    (entry.origin.disconnect, entry.origin.presence) =
+                        (Some(disconnect.clone()), Presence::Gone);
                     entry.is_hung_up = true;
                 }
             }
+        }
+    }
+
+    /// Returns the connection of a task, if it runs a command of one.
+    pub fn connection_of(&self, task: u32) -> Option<u32> {
+        match self.entries.get(task as usize)?.running {
+            Running::Command { connection, .. } => Some(connection),
+            Running::Calls { .. } => None,
         }
     }
 
@@ -373,11 +379,7 @@ impl Entry {
             turn.work += work_of(&op, self.request_count);
             self.request_count = self.request_count.saturating_add(1);
             let keyspace = self.running.keyspace();
-            let since = self
-                .origin
-                .since
-                .filter(|since| !(self.origin.is_awaited && cx.ignores_pause(keyspace, *since)));
-            let since = since.or_else(|| Some(self.origin.disconnect.as_ref()?.since(&op)));
+            let since = self.origin.since.or_else(|| Some(self.origin.disconnect.as_ref()?.since(&op)));
             if let (Running::Command { connection, .. }, true, Some(key)) =
                 (&self.running, Effect::of(&op).writes(), op.key())
             {
@@ -397,7 +399,7 @@ impl Entry {
             } else if read_size.may_be_large() && matches!(op, Op::Get { .. }) {
                 self.requests.defer(index, 0);
             } else {
-                cx.request(self.waiter(place, index), (keyspace, op), since);
+                cx.request(self.waiter(place, index), (keyspace, op), since, self.origin.presence);
             }
         }
     }

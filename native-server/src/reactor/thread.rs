@@ -20,7 +20,7 @@ use super::shared::{Shared, Stage, bump};
 use super::tasks::Tasks;
 use crate::peer::Greeting;
 use kvorum_core::base::{MemberId, Micros};
-use kvorum_core::data::{Input, Reply, RequestId};
+use kvorum_core::data::{Input, Presence, Reply, RequestId};
 use kvorum_core::message::PeerMessage;
 use kvorum_core::node::Wanted;
 use mio::event::Event;
@@ -133,9 +133,7 @@ impl<'a> DataThread<'a> {
         self.serve_ready();
         self.run_timers();
         if let Some(paused) = self.cx.pause.check_within_turn(self.cx.shared.clock.now()) {
-            for (_, request) in self.cx.out.shards.iter_mut().flat_map(|queue| &mut queue.requests) {
-                request.since.get_or_insert(paused.since);
-            }
+            self.mark_requests(paused.since);
         }
         let mut has_time = true;
         loop {
@@ -174,6 +172,19 @@ impl<'a> DataThread<'a> {
             if self.sample_at <= now.mono {
                 self.sample_at = shared.stats.sample(now.mono, shared.command_count());
             }
+        }
+    }
+
+    /// The requests of this turn have waited through a pause, in which their clients may have hung up.
+    #[cold]
+    fn mark_requests(&mut self, since: Micros) {
+        for (id, request) in self.cx.out.shards.iter_mut().flat_map(|queue| &mut queue.requests) {
+            request.since.get_or_insert(since);
+            let connection = match waiter_of(*id) {
+                Waiter::Client { connection, .. } => Some(connection),
+                Waiter::Task { task, .. } => self.tasks.connection_of(task),
+            };
+            request.presence = connection.map_or(Presence::Unknown, |place| self.clients.presence_of(place));
         }
     }
 

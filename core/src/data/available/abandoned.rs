@@ -20,9 +20,7 @@ use crate::message::Before;
 use crate::version::{APART, Cell, Stamp};
 use alloc::{boxed::Box, collections::VecDeque};
 
-/// A put may have waited this long before it was read. Nobody waits longer for an answer.
-pub const WAITED_MAX: Micros = Micros::from_secs(60);
-/// What a client hears if its put waited longer.
+/// What a client hears if its put has waited for longer than `WAITED_MAX`.
 pub const WAITED_TOO_LONG: Refusal = Refusal::TryAgain("it had waited at the node for more than a minute");
 
 /// A put waits this long for the read of its key. Where too few owners answer a read, enough may be there for a write.

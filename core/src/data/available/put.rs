@@ -7,14 +7,14 @@
 //! acknowledged, so that no acknowledged `SET` is undone by one that was acknowledged before it began. If its client
 //! may have given up, it loses instead (`abandoned.rs`).
 
-use super::abandoned::{WAITED_MAX, WAITED_TOO_LONG, WaitingPut, should_read_first, stamp_until};
+use super::abandoned::{WAITED_TOO_LONG, WaitingPut, should_read_first, stamp_until};
 use super::direct::decides_alone;
 use super::dot::{Dotted, Target, dot};
 use super::forward::has_other_coordinator;
 use super::{AfterRead, AfterSync, Available, ENDED, Flow, GOES_ON, PART, merge};
 use crate::base::trace::{Answered, Ended, Kind, Verb, split};
 use crate::base::{Bug, KeyspaceId, MemberId, Micros, PartitionId};
-use crate::data::client::{Client, Refusal, Reply, RequestId, Requester, WriteReply};
+use crate::data::client::{Client, Refusal, Reply, RequestId, Requester, WAITED_MAX, WriteReply};
 use crate::data::context::{Ack, Context, Origin};
 use crate::data::store::key::{Place, hint_key, place_of};
 use crate::data::store::{ReadResult, StoredCell};
@@ -160,7 +160,7 @@ impl Available {
         context: Option<Bytes>,
         w: Option<u8>,
     ) {
-        let Client { id, keyspace, deadline, mut since } = client;
+        let Client { id, keyspace, deadline, mut since, .. } = client;
         cx.counters.puts += 1;
         if since.is_some_and(|since| cx.now().wall.since(since) > WAITED_MAX) {
             return cx.refuse(id, WAITED_TOO_LONG);

@@ -2,7 +2,7 @@
 
 use crate::base::{Bug, MemberId, Micros};
 use crate::data::calls::{ReplyKind, StepFacts, Transactions};
-use crate::data::client::{Client, Refusal, Reply, RequestId};
+use crate::data::client::{Client, Presence, Refusal, Reply, RequestId};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::timing::wait_max;
@@ -23,7 +23,7 @@ pub struct Caller {
     pub came_at: Micros,
     pub deadline: Micros,
     pub request_time: Micros,
-    pub has_hung_up: bool,
+    pub presence: Presence,
 }
 
 /// One transaction of a client, or a batch of them.
@@ -42,16 +42,9 @@ impl Submission {
 
 impl Caller {
     #[inline]
-    pub fn new(cx: &Context, client: Client, reply_kind: ReplyKind) -> Caller {
-        let (came_at, deadline, has_hung_up) = (cx.now().mono, client.deadline, client.since.is_some());
-        Caller {
-            client: client.id,
-            reply_kind,
-            came_at,
-            deadline,
-            request_time: deadline - came_at,
-            has_hung_up,
-        }
+    pub fn new(client: Client, reply_kind: ReplyKind) -> Caller {
+        let Client { id, came_at, deadline, presence, .. } = client;
+        Caller { client: id, reply_kind, came_at, deadline, request_time: deadline - came_at, presence }
     }
 
     pub fn refuse(self, cx: &mut Context, refusal: Refusal) {

@@ -49,7 +49,7 @@ pub use upkeep::ended_range;
 
 use super::calls::{StepFacts, is_of_slot, transactions_of};
 use super::catch_up::{Progress, Standing};
-use super::client::{Client, MAY_BE_OLD, Op, RESTAMP_WITHIN, Refusal, RequestId, Requester};
+use super::client::{Client, MAY_BE_OLD, Op, Refusal, RequestId, Requester};
 use super::context::{Context, Envelope, Part};
 use super::io::StepJob;
 use super::pending::{PartId, Token};
@@ -117,14 +117,13 @@ impl Journals {
         cx.counters.puts += write_count as u64;
         cx.counters.gets += (transactions.len() - write_count) as u64;
         let may_write = write_count > 0;
-        if may_write && client.since.is_some_and(|since| cx.now().wall.since(since) > RESTAMP_WITHIN) {
-            // Its client may have given up and written something newer through another node.
+        if may_write && client.may_have_moved_on(cx.now().wall) {
             return cx.refuse(client.id, MAY_BE_OLD);
         }
         if transactions.len() > 1 && (may_write || is_sole_owner(cx, id.partition)) {
             execute::prefetch(cx, id, &transactions);
         }
-        let submission = Submission { caller: Caller::new(cx, client, reply_kind), transactions };
+        let submission = Submission { caller: Caller::new(client, reply_kind), transactions };
         let Some(submission) = self.run_alone(cx, id, submission, may_write) else { return };
         match check_majority(cx, id.partition) {
             Err(refusal) => cx.refuse(client.id, refusal),

@@ -203,11 +203,7 @@ impl Alone {
     pub fn ask(&mut self, op: Op) -> RequestId {
         self.asked += 1;
         let id = RequestId(self.asked);
-        let deadline = self.now.mono + TIME;
-        self.tell(Input::Request {
-            id,
-            request: Request { keyspace: KeyspaceId(0), deadline, since: None, op },
-        });
+        self.tell(Input::Request { id, request: Request::new(KeyspaceId(0), self.now.mono, TIME, op) });
         id
     }
     pub fn wait(&mut self, time: Micros) {

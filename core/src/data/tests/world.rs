@@ -330,8 +330,7 @@ impl World {
     pub fn ask(&mut self, at: u16, keyspace: u8, op: Op) -> u64 {
         self.next_request += 1;
         let (now, id) = (self.clocks_of(MemberId(at)), RequestId(self.next_request));
-        let request =
-            Request { keyspace: KeyspaceId(keyspace), deadline: now.mono + self.patience, since: None, op };
+        let request = Request::new(KeyspaceId(keyspace), now.mono, self.patience, op);
         self.shard(MemberId(at)).handle(now, Input::Request { id, request });
         self.drain(MemberId(at));
         id.0

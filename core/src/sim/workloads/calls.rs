@@ -323,7 +323,7 @@ impl Calls {
         }
         connection.gives_up_at = connection.gives_up_at.max(Some(gives_up_at));
         connection.has_written |= verb != 0;
-        cx.submit_after(WAY_TO_NODE, node, sent, Request { keyspace, deadline, since: None, op });
+        cx.submit_after(WAY_TO_NODE, node, sent, Request::new(keyspace, cx.cluster.now, PATIENCE, op));
     }
 }
 

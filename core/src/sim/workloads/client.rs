@@ -254,7 +254,7 @@ impl Client {
 
 impl Plan {
     /// The request that asks for it.
-    pub fn request(self, number: OpNumber, deadline: Micros, history: &History) -> Request {
+    pub fn request(self, number: OpNumber, now: Micros, timeout: Micros, history: &History) -> Request {
         let (keyspace, key) = (history.keyspace_of(self.key), history.key_name(self.key));
         let expiry = |ends: &Ends| match ends {
             Ends::Never => Expiry::Never,
@@ -275,7 +275,7 @@ impl Plan {
             Asked::Add => Op::call(Call::of("incr", &[&key])),
             Asked::Expire { ends } => Op::Expire { key, expiry: expiry(ends), when: ExpireWhen::Always },
         };
-        Request { keyspace, deadline, since: None, op }
+        Request::new(keyspace, now, timeout, op)
     }
 }
 

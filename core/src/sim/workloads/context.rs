@@ -31,8 +31,8 @@ impl Context<'_> {
 
     /// Sends a request now. Its reply comes back under `number`.
     pub fn submit(&mut self, node: NodeIndex, number: u32, keyspace: KeyspaceId, op: Op) {
-        let deadline = self.cluster.now + self.request_time;
-        self.submit_after(Micros(0), node, number, Request { keyspace, deadline, since: None, op });
+        let request = Request::new(keyspace, self.cluster.now, self.request_time, op);
+        self.submit_after(Micros(0), node, number, request);
     }
 
     /// Sends a request that reaches its node after a delay.

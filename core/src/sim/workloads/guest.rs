@@ -102,8 +102,7 @@ impl Guest {
             cx.checkers.keys.history.note_value(op_number, value);
         }
         self.op = Some(op_number);
-        let request =
-            Request { keyspace: KeyspaceId(0), deadline: cx.cluster.now + PATIENCE, since: None, op };
+        let request = Request::new(KeyspaceId(0), cx.cluster.now, PATIENCE, op);
         Ok((op_number, request))
     }
 

@@ -8,7 +8,7 @@ use super::guest::{Guest, GuestAnswer};
 use crate::base::trace::{Kind, push_string, split};
 use crate::base::{BTreeMap, Micros, checksum};
 use crate::control::Leave;
-use crate::data::{ReadReply, Refusal, Reply, Request};
+use crate::data::{Presence, ReadReply, Refusal, Reply, Request};
 use crate::node::{Input, Node};
 use crate::ring::Mode;
 use crate::sim::checkers::{Asked, Check, OpNumber, Outcome, bounds, outcome_of, value_of};
@@ -184,8 +184,8 @@ impl KeyClients {
             }
         }
 
-        let deadline = cx.cluster.now + self.habits.request_time();
-        let request = plan.request(number, deadline, &cx.checkers.keys.history);
+        let request =
+            plan.request(number, cx.cluster.now, self.habits.request_time(), &cx.checkers.keys.history);
         self.ask(cx, Requester::Client(index), number, request);
         if let Some(haste) = self.clients[usize::from(index)].haste(self.habits) {
             cx.set_timer(cx.cluster.now + haste, Timer::HangUp(number.0));
@@ -202,7 +202,8 @@ impl KeyClients {
         let life = cx.cluster.hosts[usize::from(node.0)].life;
         self.requests.insert(number, OpenRequest { requester, key, node, life, began: cx.cluster.now });
         let patience = request.deadline + ANSWER_SLACK;
-        cx.submit_after(WAY_TO_NODE, node, number.0, request);
+        // These clients give up on a paused node, and do not tell it.
+        cx.submit_after(WAY_TO_NODE, node, number.0, Request { presence: Presence::Unknown, ..request });
         cx.set_timer(patience, Timer::Timeout(number.0));
     }
 

@@ -125,8 +125,7 @@ impl Steady {
     }
 
     fn ask(&mut self, cx: &mut Context<'_>, node: NodeIndex, pause: Micros, asked: Option<Asked>, op: Op) {
-        let request =
-            Request { keyspace: KeyspaceId(0), deadline: cx.cluster.now + pause + PATIENCE, since: None, op };
+        let request = Request::new(KeyspaceId(0), cx.cluster.now + pause, PATIENCE, op);
         cx.submit_after(pause, node, self.open.add(asked), request);
     }
 

@@ -90,6 +90,6 @@ fn send(cx: &mut Context<'_>, node: NodeIndex, number: usize, state: KeyState) {
         KeyState::Deleting => Op::Delete { key, context: None, w: None },
         _ => Op::Put { value: key.clone(), key, context: None, expiry, w: None },
     };
-    let request = Request { keyspace, deadline: cx.cluster.now + REQUEST_TIME, since: None, op };
+    let request = Request::new(keyspace, cx.cluster.now, REQUEST_TIME, op);
     cx.submit_after(Micros(0), node, number as u32, request);
 }

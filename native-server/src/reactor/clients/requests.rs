@@ -5,7 +5,6 @@ use crate::reactor::connection::{Connection, Timing};
 use crate::reactor::context::{Context, TaskEvent, TaskOrigin};
 use crate::reactor::ids::Waiter;
 use crate::reactor::read_turns::{ReadSize, Reader};
-use kvorum_core::base::Micros;
 use kvorum_core::data::Op;
 
 /// Sends the request of a command to its shard. A read that may be large waits for its turn.
@@ -18,18 +17,10 @@ pub fn send(cx: &mut Context<'_>, connection: &mut Connection, sequence: u32, op
         connection.defer_read(sequence, 0);
         return request_deferred_reads(cx, connection);
     }
-    let (waiter, since) =
-        (Waiter::Client { connection: connection.place(), sequence }, since_of(cx, connection, &op));
-    cx.request(waiter, (connection.session.keyspace, op), since);
-}
-
-/// Since when the client of a request that starts now may have given up on it.
-#[inline(always)]
-fn since_of(cx: &Context<'_>, connection: &Connection, op: &Op) -> Option<Micros> {
-    connection
-        .unread_since(cx.now)
-        .filter(|since| !cx.ignores_pause(connection.session.keyspace, *since) || connection.has_hung_up())
-        .or_else(|| Some(connection.disconnect.as_ref()?.since(op)))
+    let (waiter, unread_since) =
+        (Waiter::Client { connection: connection.place(), sequence }, connection.unread_since(cx.now));
+    let since = unread_since.or_else(|| Some(connection.disconnect.as_ref()?.since(&op)));
+    cx.request(waiter, (connection.session.keyspace, op), since, connection.presence(unread_since.is_some()));
 }
 
 /// Sends the deferred reads of a connection to their shards, as far as they have room or their turn.
@@ -53,7 +44,7 @@ pub fn start_task(cx: &mut Context<'_>, connection: &mut Connection, sequence: u
     let since = connection.unread_since(cx.now);
     let origin = TaskOrigin {
         since,
-        is_awaited: since.is_some() && !connection.has_hung_up(),
+        presence: connection.presence(since.is_some()),
         disconnect: connection.disconnect.clone(),
         read_size: connection.read_size,
     };

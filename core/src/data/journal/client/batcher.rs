@@ -13,7 +13,7 @@ use super::request::{AfterDecline, LeaderHint, Request};
 use crate::base::Micros;
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::data::calls::ReplyKind;
-use crate::data::client::{Refusal, RequestId, Requester};
+use crate::data::client::{Presence, Refusal, RequestId, Requester};
 use crate::data::context::Context;
 use crate::data::journal::caller::{Caller, Submission, WAITED_TOO_LONG};
 use crate::data::journal::paxos::ReplyTo;
@@ -259,7 +259,7 @@ impl Batcher {
         queue.renew(cx);
         queue.waiting.retain_mut(|Submission { caller, .. }| {
             // A client that has hung up may have written something newer through another node.
-            if !caller.has_hung_up {
+            if caller.presence != Presence::Gone {
                 caller.renew(cx, queue.worked_at);
             }
             if caller.deadline <= now {
@@ -283,7 +283,11 @@ impl Batcher {
 
     /// The client of these requests is gone. They run all the same, unless they are long and have to wait.
     pub fn on_hung_up(&mut self, first: RequestId, last: RequestId) {
-        let mark = |caller: &mut Caller| caller.has_hung_up |= (first..=last).contains(&caller.client);
+        let mark = |caller: &mut Caller| {
+            if (first..=last).contains(&caller.client) {
+                caller.presence = Presence::Gone;
+            }
+        };
         for (_, id) in self.ops.iter() {
             let Queue { waiting, request, .. } = self.journals.get_mut(*id);
             request.iter_mut().flat_map(Request::callers_mut).for_each(mark);

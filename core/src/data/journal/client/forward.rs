@@ -73,7 +73,7 @@ impl Forwarder {
                 .reply(client.id, Reply::Page(Page { entries: Vec::new(), next_hash: None, looked_at: 0 }));
         }
         match check_majority(cx, id.partition) {
-            Ok(()) => _ = self.begin(cx, id, Caller::new(cx, client, ReplyKind::Read), Query::List(range)),
+            Ok(()) => _ = self.begin(cx, id, Caller::new(client, ReplyKind::Read), Query::List(range)),
             Err(refusal) => cx.refuse(client.id, refusal),
         }
     }

@@ -7,7 +7,7 @@
 use crate::base::trace::Answered;
 use crate::base::{Bug, MemberId, Members, Micros};
 use crate::data::calls::{ReplyKind, StepFacts};
-use crate::data::client::Refusal;
+use crate::data::client::{Presence, Refusal};
 use crate::data::context::Context;
 use crate::data::journal::caller::{Caller, Replier, Verdicts, refusal_for};
 use crate::data::journal::inbox::texts_of;
@@ -347,7 +347,8 @@ impl Request {
 
     /// Returns the numbers of the transactions whose clients have hung up.
     fn abandoned(&self, now: Micros) -> Vec<u32> {
-        let is_abandoned = |caller: Caller| caller.has_hung_up && caller.came_at + ABANDONED_AFTER <= now;
+        let is_abandoned =
+            |caller: Caller| caller.presence == Presence::Gone && caller.came_at + ABANDONED_AFTER <= now;
         (0..).zip(&self.callers).filter(|(_, it)| it.is_some_and(is_abandoned)).map(|it| it.0).collect()
     }
 

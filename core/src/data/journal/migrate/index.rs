@@ -6,7 +6,7 @@
 
 use crate::base::Micros;
 use crate::data::calls::ReplyKind;
-use crate::data::client::{Client, RequestId};
+use crate::data::client::{Client, Presence, RequestId};
 use crate::data::context::Context;
 use crate::data::journal::caller::{Caller, Submission};
 use crate::data::store::JournalId;
@@ -37,11 +37,17 @@ impl Indexer {
             |id: JournalId| cx.has_journals(id.keyspace) && cx.restriction(id.partition, true).is_none();
         let (id, key) = take_key().filter(|(id, _)| is_served(*id))?;
         self.next_at = now + INDEX_SLICE_TIME;
-        let client =
-            Client { id: RequestId(u64::MAX), keyspace: id.keyspace, deadline: self.next_at, since: None };
+        let client = Client {
+            id: RequestId(u64::MAX),
+            keyspace: id.keyspace,
+            came_at: now,
+            deadline: self.next_at,
+            since: None,
+            presence: Presence::Unknown,
+        };
         let count = (cx.config().slice_changes / 2).max(1).to_string();
         let transaction = Transaction::of([Call::of(".index", &[&key, count.as_bytes()]).into()]);
-        let caller = Caller::new(cx, client, ReplyKind::Nothing);
+        let caller = Caller::new(client, ReplyKind::Nothing);
         Some((id, Submission { caller, transactions: [transaction].into() }))
     }
 
