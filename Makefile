@@ -216,7 +216,7 @@ SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --
 soak-quick: process-build
 	$(STEP) 'target/debug/soak seeds 0..38 --all'
 soak-ci: process-build
-	$(STEP) 'target/debug/soak seeds 38..152 --all && target/debug/soak seeds 10..20'
+	$(STEP) 'target/debug/soak seeds 40..160 --all && target/debug/soak seeds 10..20'
 soak-long: optimized-library ## 1,600 new runs of all profiles, and 6 with 100 nodes, optimized; FIRST_SEED=N repeats them
 	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && \
 		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 1600)) --all --twice 20 && \

@@ -65,9 +65,9 @@ impl Checkers {
     }
 
     /// The world is about to carry out a line, which a guest may have added.
-    pub fn on_line(&mut self, action: &Action) {
+    pub fn on_line(&mut self, action: &Action, now: Micros) {
         self.expects_alarms |= may_cause_alarm(action);
-        self.progress.iter_mut().for_each(|progress| progress.on_line(action));
+        self.progress.iter_mut().for_each(|progress| progress.on_line(action, now));
     }
 
     pub fn on_sent(

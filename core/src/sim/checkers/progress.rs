@@ -4,12 +4,14 @@
 //! a sound owner that can talk both ways with a majority of sound owners. For a request that adds data those owners need room, too.
 //!
 //! A script that awaits readiness stops only nodes that the cluster can do without, so there every such request has to succeed.
+//! The same holds for connected clients in a script with the line `patient`. The time of their requests begins again when
+//! their node resumes.
 //!
 //! Two more promises are judged here. A request without a majority of sound owners is refused in about its request time. And while
 //! one node crashes and nothing else fails, no change through another node loses its answer.
 
 use crate::base::{BTreeMap, Micros};
-use crate::data::{Op, Refusal, Reply, Request, RequestId};
+use crate::data::{Op, Presence, Refusal, Reply, Request, RequestId};
 use crate::node::Node;
 use crate::sim::cluster::Cluster;
 use crate::sim::script::{Action, DiskMood, NodeIndex, Script, Strain};
@@ -38,6 +40,8 @@ pub struct Progress {
     keeps_answers: bool,
     /// No request may fail.
     is_strict: bool,
+    /// The only faults are pauses, through which connected clients wait.
+    is_patient: bool,
     requests: BTreeMap<RequestId, Judged>,
 }
 
@@ -82,7 +86,8 @@ impl Progress {
             Action::Strain(strain) => !strain.is_fault(),
             action => matches!(action, Action::Start(_) | Action::Load(_) | Action::Heal),
         });
-        Some(Progress { keeps_answers, is_strict: script.awaits(), ..Progress::default() })
+        let is_patient = actions().any(|action| *action == Action::Strain(Strain::Patient));
+        Some(Progress { keeps_answers, is_strict: script.awaits(), is_patient, ..Progress::default() })
     }
 
     /// Requests are judged from now on.
@@ -93,6 +98,13 @@ impl Progress {
     /// Shows the checker a request that reaches a node.
     pub fn on_request(&mut self, cluster: &Cluster, node: NodeIndex, id: RequestId, request: &Request) {
         let Some((_, patience)) = self.window else { return };
+        if self.is_patient {
+            if request.presence == Presence::Connected && !matches!(request.op, Op::Wait(_)) {
+                let (began, due) = (cluster.now, cluster.now + patience);
+                self.requests.insert(id, Judged { node, began, due, has_majority: true, ended: None });
+            }
+            return;
+        }
         let host = |node: NodeIndex| &cluster.hosts[usize::from(node.0)];
         let is_sound =
             |node| host(node).node.is_some() && !host(node).is_paused && !host(node).strains.hangs();
@@ -133,10 +145,16 @@ impl Progress {
         }
     }
 
-    /// A learner that begins to stand still or to crawl keeps its own clients waiting.
-    pub fn on_line(&mut self, action: &Action) {
-        if let (true, Action::Pause(node) | Action::Slow(node, _)) = (self.is_strict, action) {
-            self.on_crash(*node);
+    /// Takes a line of the script that is about to be carried out.
+    pub fn on_line(&mut self, action: &Action, now: Micros) {
+        match (action, self.window) {
+            // A learner that begins to stand still or to crawl keeps its own clients waiting.
+            (Action::Pause(node) | Action::Slow(node, _), _) if self.is_strict => self.on_crash(*node),
+            (Action::Resume(node), Some((_, patience))) if self.is_patient => {
+                let open = self.requests.values_mut().filter(|it| it.node == *node && it.ended.is_none());
+                open.for_each(|request| request.due = now + patience);
+            }
+            _ => {}
         }
     }
 
@@ -171,11 +189,15 @@ impl Progress {
             }
         }
         match first {
-            Some(first) if self.is_strict || (count - failed) * 100 < count * SHARE_MIN => Err(format!(
-                "{failed} of {count} requests with a majority did not succeed within {} ms; first {}",
-                patience.as_millis(),
-                first.story()
-            )),
+            Some(first)
+                if self.is_strict || self.is_patient || (count - failed) * 100 < count * SHARE_MIN =>
+            {
+                Err(format!(
+                    "{failed} of {count} requests with a majority did not succeed within {} ms; first {}",
+                    patience.as_millis(),
+                    first.story()
+                ))
+            }
             _ if due < JUDGED_MIN && now >= since + patience + WINDOW_MIN => {
                 Err(format!("only {due} requests could be judged"))
             }

@@ -40,6 +40,8 @@ pub(crate) enum Hazard {
     Pipelines,
     /// Copies that take long. `large.rs` draws these runs.
     Large,
+    /// Nodes that pause while their clients wait. `stalls.rs` draws these runs.
+    Stalls,
 }
 
 impl Hazard {
@@ -106,6 +108,7 @@ impl Hazard {
             Hazard::Pipelines => super::pipelines::options(seed),
             Hazard::Slow => super::slow::options(seed),
             Hazard::Large => super::large::options(seed),
+            Hazard::Stalls => super::stalls::options(seed),
             Hazard::Clocks if has_wrong_start(seed) => Options { collect_after, ..options.calmer() },
             Hazard::Clocks if seed.is_multiple_of(4) || seed % 16 == 13 => {
                 let faults = FaultLevels { kills: options.faults.kills, ..FaultLevels::NONE };
@@ -165,6 +168,7 @@ impl Hazard {
             Hazard::Pipelines => return super::pipelines::script(options),
             Hazard::Slow => return super::slow::script(options),
             Hazard::Large => return super::large::script(options),
+            Hazard::Stalls => return super::stalls::script(options),
         }
         draft.script.sort();
         draft.script

@@ -16,6 +16,7 @@ mod folders;
 mod joins;
 mod large;
 mod slow;
+mod stalls;
 
 pub(super) use nemesis::starts;
 pub use nemesis::{calm_script, default_script};

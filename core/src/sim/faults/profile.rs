@@ -122,6 +122,7 @@ impl Profile {
             "restarts, joins and refills while copies of a journal take long",
             Hazard::Large,
         ),
+        Profile::with("stalls", "nodes that pause for up to 10 s while their clients wait", Hazard::Stalls),
     ];
 
     const fn of(
@@ -154,6 +155,7 @@ impl Profile {
             Source::Hazard(Hazard::OldFolders | Hazard::LostDisks) => &[Salvage, Order],
             Source::Hazard(Hazard::Slow) => &[Progress],
             Source::Hazard(Hazard::Large) => &[Progress, Readiness],
+            Source::Hazard(Hazard::Stalls) => &[Progress, Jobs, Deliveries],
             Source::Hazard(Hazard::Pipelines) => &[Pipelines],
             Source::Hazard(Hazard::Folders) => &[Told, Kept, Exit],
             Source::Hazard(Hazard::Caches) => &[Cache, Feed],
@@ -195,8 +197,8 @@ impl Profile {
         let (options, hazard) = self.options(seed);
         let options = options.resized(nodes);
         let mut script = self.script(&options, hazard);
-        // That profile waits by itself.
-        if hazard != Some(Hazard::Slow) {
+        // These profiles wait by themselves.
+        if !matches!(hazard, Some(Hazard::Slow | Hazard::Stalls)) {
             wait_for_forming(&options, &mut script);
         }
         Ok((options, script))

@@ -37,6 +37,9 @@ pub enum Strain {
     Single,
     /// Requests that have a majority have to succeed within so many milliseconds. A script with this line has steady clients.
     Progress(u32),
+    /// Connected clients wait through the pauses of their nodes, so [`Strain::Progress`] lets none of their
+    /// requests fail.
+    Patient,
     /// No partition moves now, and from now on requests have their quorums. This is for any keyspace.
     Settled,
     /// Further clients use a cache of so many bytes.
@@ -122,6 +125,7 @@ impl Strain {
             ("size", [node, bytes]) => Strain::Size(parse_node(node)?, parse_bounded(bytes, u32::MAX)?),
             ("await", ["all"]) => Strain::Await(None),
             ("await", [node]) => Strain::Await(Some(parse_node(node)?)),
+            ("patient", []) => Strain::Patient,
             ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,
             ("pipelines", []) => Strain::Pipelines,
@@ -165,6 +169,7 @@ impl fmt::Display for Strain {
             Strain::Size(node, bytes) => write!(f, "size {node} {bytes}"),
             Strain::Await(None) => f.write_str("await all"),
             Strain::Await(Some(node)) => write!(f, "await {node}"),
+            Strain::Patient => f.write_str("patient"),
             Strain::Listen => f.write_str("listen"),
             Strain::Single => f.write_str("single"),
             Strain::Pipelines => f.write_str("pipelines"),

@@ -196,8 +196,7 @@ impl Workers {
         }
         cx.tick_after(Micros(self.random.below(PAUSE_MAX.0)));
         let Some(node) = self.pick_node(cx) else { return Ok(()) };
-        // Runs on slow links and disks have no room for more load.
-        if cx.checkers.progress.is_none() && self.random.chance(1, 2) {
+        if self.random.chance(1, 2) {
             self.let_consumer_act(cx, node)?;
         }
         let (list, queue) = (self.busy_list(), self.random.below(QUEUE_COUNT as u64) as usize);

@@ -12,7 +12,7 @@ use crate::sim::verdict::Checker;
 
 impl World {
     pub(crate) fn act(&mut self, action: Action) {
-        self.checkers.on_line(&action);
+        self.checkers.on_line(&action, self.cluster.now);
         if self.cluster.options.mode == Mode::Strong && ends_order(&self.cluster, &action) {
             self.allow_loss();
         }
