@@ -325,8 +325,9 @@ impl Control {
         if self.refused.is_some() {
             return;
         }
-        if self.due.is_some_and(|due| now.since(due) > STALL) {
+        if let Some(length) = self.due.map(|due| now.since(due)).filter(|length| *length > STALL) {
             self.detector.on_stall(now);
+            self.arrivals.on_stall(length);
         }
         if was_set {
             for member in self.detector.members() {

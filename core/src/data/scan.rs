@@ -331,7 +331,7 @@ impl Part for Scans {
     /// Somebody is silent: another owner is asked too, or that one again, for a message or its answer may be lost.
     fn on_hedge(&mut self, cx: &mut Context, id: OpId) {
         let (Some(op), now) = (self.ops.get_mut(id), cx.now().mono) else { return };
-        op.awaiting.iter().for_each(|silent| cx.peers.missed(*silent, now));
+        op.awaiting.iter().for_each(|silent| cx.missed(*silent));
         if op.left.is_empty() {
             op.ask(cx, &op.awaiting)
         } else {

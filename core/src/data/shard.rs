@@ -9,8 +9,10 @@ use super::gc::Unconfirmed;
 use super::io::{Config, Input, Output, StepJob, Wanted, WorkDone};
 use super::journal::{self, Tools};
 use super::parts::Parts;
+use super::pending::PartId;
 use super::store::Store;
 use super::timers::Timer;
+use super::timing::SILENT_AFTER;
 use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, PartitionId};
 use crate::lsm::{self, BlockCache};
 use crate::message::{DataMessage, JournalHistory};
@@ -267,7 +269,11 @@ impl Shard {
         }
         while let Some(timer) = cx.take_due() {
             match timer {
-                Timer::Deadline(op, part) => parts.get(part).on_deadline(cx, op),
+                // These deadlines are in true time, but the answers that are here already still count.
+                Timer::Deadline(op, part @ (PartId::Available | PartId::Scan)) if cx.has_just_resumed() => {
+                    cx.timers.set(cx.now().mono + SILENT_AFTER, Timer::Overdue(op, part))
+                }
+                Timer::Deadline(op, part) | Timer::Overdue(op, part) => parts.get(part).on_deadline(cx, op),
                 Timer::Hedge(op, part) => parts.get(part).on_hedge(cx, op),
                 Timer::SyncLog => cx.store.on_sync_timer(cx.wants_periodic_sync()),
                 Timer::AntiEntropy if cx.try_view().is_some() => {

@@ -27,6 +27,8 @@ pub fn is_large(value: &Bytes) -> bool {
 pub enum Timer {
     /// An operation's deadline.
     Deadline(OpId, PartId),
+    /// A deadline that has passed in a pause of the shard, and was put off for a moment.
+    Overdue(OpId, PartId),
     /// An operation resends, or asks another peer.
     Hedge(OpId, PartId),
     /// The log is to be synced (`interval`).

@@ -21,6 +21,8 @@ pub const HEARTBEAT_ENTRY_TIME: Micros = ms(2);
 pub const HEARTBEAT_DELAY_KEPT_FOR: Micros = ms(2_000);
 /// A peer that owes an answer is silent after this time without a message.
 pub const SILENT_AFTER: Micros = ms(200);
+/// A shard that is called this much later than it has asked for was paused.
+pub const PAUSE_MIN: Micros = ms(100);
 /// A peer is silent once it has called itself degraded for this long.
 pub const DEGRADED_GRACE: Micros = ms(50);
 /// A disk counts as hung after this time, however slow it has been before.
@@ -117,12 +119,10 @@ pub const GATHER_MAX: Micros = ms(1);
 pub const REQUEST_BACKOFF_MAX: Micros = ms(10);
 /// The shortest such pause.
 pub const REQUEST_BACKOFF_MIN: Micros = ms(1);
-/// The pause before the next owner is asked to list keys.
-pub const LIST_BACKOFF: Micros = ms(5);
 /// A leader gives a request up this much earlier than its clients do, so that they hear the reason.
 pub const DECLINE_MARGIN: Micros = ms(40);
-/// How long a known leader is asked first, and how long an owner that has declined is passed over.
-pub const LEADER_HINT_FOR: Micros = ms(300);
+/// How long a request passes over an owner that has declined it.
+pub const PASSED_OVER_FOR: Micros = ms(300);
 /// A leader that is still heard after this time has a majority. Otherwise it would have declined the request.
 pub const LEADER_WORKS_AFTER: Micros = ms(300);
 /// Long work is dropped if its client has hung up and it has not begun after this time. A client that has
@@ -161,7 +161,7 @@ const _: () = assert!(
 );
 const _: () = assert!(CLOCKS_AWAITED_FOR.0 < REQUEST_KEPT_MIN.0, "a request outlasts its wait for clocks");
 const _: () = assert!(
-    SILENT_AFTER.0 + LEADER_HINT_FOR.0 < ANSWERS_KEPT_FOR.0,
+    SILENT_AFTER.0 + PASSED_OVER_FOR.0 < ANSWERS_KEPT_FOR.0,
     "the next leader still has the answers when a request moves on to it"
 );
 

@@ -30,6 +30,12 @@ impl Arrivals {
         self.learned_at = None;
     }
 
+    /// Notes that this node has stood still for so long, which counts neither against its disk nor against others.
+    pub fn on_stall(&mut self, length: Micros) {
+        self.learned_at = self.learned_at.map(|at| at + length);
+        self.awaited = self.awaited.map(|(epoch, at)| (epoch, at + length));
+    }
+
     /// Whether this node has failed to store a topology for a while.
     pub fn is_behind(&self, now: Micros) -> bool {
         self.learned_at.is_some_and(|at| now.since(at) >= STORED_WITHIN)

@@ -11,6 +11,8 @@ use crate::data::client::{ReadReply, Reply, RequestId, Requester, WriteReply};
 use crate::data::context::Context;
 use crate::data::store::{StoredCell, key};
 
+use crate::data::store::Until;
+use crate::data::timing::SILENT_AFTER;
 use crate::lsm::DiskState;
 use crate::message::{Before, OpId};
 use crate::quorum::Purpose;
@@ -24,6 +26,8 @@ pub struct DirectPut {
     id: OpId,
     reply: WriteReply,
     deadline: Micros,
+    /// Its deadline has passed in a pause of the shard, and was put off for a moment.
+    is_overdue: bool,
     partition: PartitionId,
     /// Its cell, should it have to go to others after all.
     cell_key: Bytes,
@@ -103,7 +107,15 @@ impl Available {
         cx.trace_stamped(id, spec.stamp);
         let reply = WriteReply { existed, acks: 1, hinted: 0, stamp: Some(spec.stamp) };
         let deadline = if cx.has_bug(Bug::DeadlineNeverArmed) { Micros(u64::MAX) } else { spec.deadline };
-        let put = DirectPut { request, id, reply, deadline, partition: spec.partition, cell_key };
+        let put = DirectPut {
+            request,
+            id,
+            reply,
+            deadline,
+            is_overdue: false,
+            partition: spec.partition,
+            cell_key,
+        };
         let until = cx.until(spec.keyspace);
         if cx.store.is_durable(until) || cx.has_bug(Bug::AckBeforeSync) {
             self.end_direct_put(cx, put);
@@ -112,6 +124,16 @@ impl Available {
         }
         true
     }
+
+    /// The write has failed, or its time is over. After a pause the end of its sync may only be unread.
+    pub(super) fn expire_direct_put(&mut self, cx: &mut Context, put: DirectPut) {
+        if put.is_overdue || cx.now().mono < put.deadline || !cx.has_just_resumed() {
+            return put.leave_in_doubt(cx);
+        }
+        let token = self.syncs.add(AfterSync::Reply(DirectPut { is_overdue: true, ..put }));
+        cx.store.wait(Until::Synced, token, Some(cx.now().mono + SILENT_AFTER));
+    }
+
     /// The put is as durable as it has to be.
     pub(super) fn end_direct_put(&mut self, cx: &mut Context, put: DirectPut) {
         if decides_alone(cx, put.partition, Purpose::Write, 1) {

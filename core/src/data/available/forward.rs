@@ -97,14 +97,14 @@ impl Available {
     /// Forwards the put to the next owner, or once more to those that have not answered.
     pub(super) fn hedge_forward(&mut self, cx: &mut Context, op: &mut ForwardOp) -> Flow {
         let now = cx.now().mono;
-        if now < op.next_at {
+        if now < op.next_at || (op.spec.deadline < now && !op.attempts.is_empty()) {
             return GOES_ON;
         }
         if !op.attempts.is_empty() && self.hang_ups.is_gone(cx, op.request) {
             return op.expire(cx);
         }
         if let Some(silent) = op.attempts.iter().rev().find(|attempt| !attempt.is_refused) {
-            cx.peers.missed(silent.to, now);
+            cx.missed(silent.to);
         }
         let coordinators = coordinators(cx, op.spec.partition);
         // All were asked: whoever was asked longest ago, for the message or its answer may be lost.

@@ -305,7 +305,7 @@ impl Available {
             return GOES_ON;
         }
         for (member, _) in op.asked.iter().filter(|(member, _)| !op.plan.tally.has_voted(*member)) {
-            cx.peers.missed(*member, now);
+            cx.missed(*member);
         }
         cx.counters.hedged_reads += 1;
         self.ask_enough(cx, op, Ask::Again)

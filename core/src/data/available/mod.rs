@@ -206,7 +206,7 @@ impl Part for Available {
             AfterSync::Vote(op, answer) if is_durable => self.on_own_vote(cx, op, answer),
             AfterSync::Vote(op, _) => self.on_own_vote(cx, op, WriteAnswer::Refused(RefusedWhy::Storage)),
             AfterSync::Reply(put) if is_durable => self.end_direct_put(cx, put),
-            AfterSync::Reply(put) => put.leave_in_doubt(cx),
+            AfterSync::Reply(put) => self.expire_direct_put(cx, put),
         }
     }
     fn has_op(&self, id: OpId) -> bool {

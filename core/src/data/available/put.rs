@@ -439,7 +439,7 @@ impl Available {
     }
     /// Some holders have not answered for a while: they are sent the cell again.
     pub(super) fn hedge_put(&mut self, cx: &mut Context, op: &mut PutOp) -> Flow {
-        if cx.now().mono < op.resend_at {
+        if cx.now().mono < op.resend_at || op.spec.deadline < cx.now().mono {
             return GOES_ON;
         }
         if op.cell.is_none() {

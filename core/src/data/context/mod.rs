@@ -21,6 +21,7 @@ use super::io::{Config, Counters, Outbox, Output, ToControl};
 use super::pending::{OpIds, PartId, Token};
 use super::store::{Miss, PageRange, PageResult, Paging, ReadResult, Store};
 use super::timers::{Timer, Timers};
+use super::timing::{PAUSE_MIN, SILENT_AFTER};
 use super::transport::{Peers, Transport};
 use crate::base::trace::Trace;
 use crate::base::{Bug, Epoch, MemberId, Micros, Now, PartitionId, Random};
@@ -143,9 +144,28 @@ impl Context {
     pub fn advance(&mut self, now: Now) -> Now {
         let view = self.view.as_deref().filter(|_| !self.config.sabotage.is(Bug::RoundTrustsOneClock));
         let before = core::mem::replace(&mut self.now, self.wall_clock.advance(now, view));
-        self.transport.advance(self.now.mono);
+        self.transport.advance(now.mono);
+        let late_by = now.mono - PAUSE_MIN;
+        if self.timers.may_be_due(late_by)
+            && self.timers.next_at().is_some_and(|at| at.max(before.mono) < late_by)
+        {
+            self.transport.on_resume();
+        }
         before
     }
+
+    /// Returns the time from which a wait counts as silence. That is when it `began`, or the end of this shard's
+    /// last pause, because the answer may be among the input that has not been read yet.
+    #[inline]
+    pub fn silent_from(&self, began: Micros) -> Micros {
+        self.transport.silent_from(began)
+    }
+
+    /// Whether answers that have arrived during a pause may still be unread.
+    pub fn has_just_resumed(&self) -> bool {
+        self.silent_from(Micros(0)) > self.now.mono - SILENT_AFTER
+    }
+
     /// What the clock of a member shows now, in Unix milliseconds.
     pub fn clock_of(&self, member: MemberId) -> Option<u64> {
         if member == self.me {

@@ -24,6 +24,13 @@ impl Context {
         self.peers.hedge_after(member, self.view().round_trip(member))
     }
 
+    /// Ranks a member last whose answer is late, unless a pause of this shard may be why.
+    pub fn missed(&mut self, member: MemberId) {
+        if !self.has_just_resumed() {
+            self.peers.missed(member, self.now.mono);
+        }
+    }
+
     /// What the distance adds to a wait for a member.
     pub fn trip_to(&self, member: MemberId) -> Micros {
         with_jitter(self.view().round_trip(member))

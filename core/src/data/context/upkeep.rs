@@ -83,6 +83,7 @@ impl Context {
             Timer::Tick => TICK_EVERY,
             Timer::Census => CENSUS_EVERY,
             Timer::Deadline(..)
+            | Timer::Overdue(..)
             | Timer::Hedge(..)
             | Timer::Sweep
             | Timer::Rebuild

@@ -21,7 +21,8 @@ pub struct Caller {
     pub client: RequestId,
     pub reply_kind: ReplyKind,
     pub came_at: Micros,
-    pub deadline: Micros,
+    /// When its request time has last begun.
+    renewed_at: Micros,
     pub request_time: Micros,
     pub presence: Presence,
 }
@@ -44,7 +45,14 @@ impl Caller {
     #[inline]
     pub fn new(client: Client, reply_kind: ReplyKind) -> Caller {
         let Client { id, came_at, deadline, presence, .. } = client;
-        Caller { client: id, reply_kind, came_at, deadline, request_time: deadline - came_at, presence }
+        Caller {
+            client: id,
+            reply_kind,
+            came_at,
+            renewed_at: came_at,
+            request_time: deadline - came_at,
+            presence,
+        }
     }
 
     pub fn refuse(self, cx: &mut Context, refusal: Refusal) {
@@ -55,10 +63,18 @@ impl Caller {
 
     /// Begins its request time again at that moment.
     pub fn renew(&mut self, cx: &Context, at: Micros) {
-        if self.deadline < at + self.request_time && !cx.has_bug(Bug::RequestTimeCountsWork) {
-            let cap = self.came_at + wait_max(cx.config().transaction_time);
-            self.deadline = self.deadline.max((at + self.request_time).min(cap));
+        if !cx.has_bug(Bug::RequestTimeCountsWork) {
+            self.renewed_at = self.renewed_at.max(at);
         }
+    }
+
+    /// Returns when it is given up. A pause of this node renews a client that is still connected. The cap is in
+    /// true time, because a journal remembers requests only for so long.
+    pub fn deadline(&self, cx: &Context) -> Micros {
+        let is_awaited = self.presence == Presence::Connected;
+        let from = if is_awaited { cx.silent_from(self.renewed_at) } else { self.renewed_at };
+        let cap = self.came_at + wait_max(cx.config().transaction_time).max(self.request_time);
+        (from + self.request_time).min(cap)
     }
 }
 

@@ -227,7 +227,8 @@ impl Journals {
                 parts.submit(cx, fallback);
             }
             Message::Answer { attempt, bytes } => {
-                let (due, internal) = parts.batcher.on_answer(cx, from, attempt, &bytes);
+                let (due, internal) =
+                    parts.batcher.on_answer(cx, &mut self.paxos.leadership, from, attempt, &bytes);
                 parts.schedule.send_soon(due);
                 for verdict in internal {
                     if parts.indexer.on_verdict(&verdict) {
@@ -236,7 +237,8 @@ impl Journals {
                 }
             }
             Message::Declined { attempt, why, may_be_done } => {
-                parts.schedule.send_soon(parts.batcher.on_declined(cx, from, (attempt, why, may_be_done)))
+                let (leadership, decline) = (&mut self.paxos.leadership, (attempt, why, may_be_done));
+                parts.schedule.send_soon(parts.batcher.on_declined(cx, leadership, from, decline))
             }
             Message::Request(request) => self.admit(cx, from, since, request),
             Message::Abandoned { stamp, numbers } => parts.inbox.on_abandoned(from, stamp, numbers),
@@ -292,8 +294,11 @@ impl Journals {
                 return false; // The answer tells the sender how many shards this node has.
             }
             if op == 0 {
-                if cx.has_journals(keyspace) {
-                    self.paxos.on_leader_heartbeat(cx, from.id, peer.member, next_at);
+                // The peer leads this journal, and says so again with its next list.
+                if cx.has_journals(keyspace)
+                    && cx.store.journal(from.id).state.promised.member == peer.member.0
+                {
+                    self.paxos.leadership.note_leader(from.id, peer.member, next_at);
                 }
                 return false;
             }
@@ -317,9 +322,9 @@ impl Journals {
     /// Passes each question that a peer does not hold to the part that has asked it.
     fn on_lost(&mut self, cx: &mut Context, peer: ReplyTo, missing: &[Awaited]) {
         for &Awaited { op, attempt, .. } in missing {
-            self.parts.batcher.on_lost(cx, ReplyTo { op, ..peer }, attempt);
+            self.parts.batcher.on_lost(cx, &self.paxos.leadership, ReplyTo { op, ..peer }, attempt);
             self.paxos.on_lost(cx, &mut self.parts, peer.member, op, attempt);
-            let fallback = self.parts.forwarder.on_lost(cx, op, attempt);
+            let fallback = self.parts.forwarder.on_lost(cx, ReplyTo { op, ..peer }, attempt);
             self.parts.submit(cx, fallback);
         }
     }
@@ -335,7 +340,7 @@ impl Journals {
     /// Sends the requests and reads that have gathered during a turn.
     pub fn begin_requests(&mut self, cx: &mut Context) {
         let ids = self.parts.schedule.take_to_send();
-        ids.iter().for_each(|id| self.parts.batcher.begin_request(cx, *id));
+        ids.iter().for_each(|id| self.parts.batcher.begin_request(cx, &self.paxos.leadership, *id));
         self.paxos.begin_reads(cx, &mut self.parts, &ids);
     }
 
@@ -391,7 +396,7 @@ impl Journals {
     /// Has the requests that are ready made into a step: in place, or by a job.
     fn build(&mut self, cx: &mut Context, id: JournalId, is_nudged: bool, tools: &mut Tools<'_>) {
         let Parts { inbox, executor, upkeep, backlog, .. } = &mut self.parts;
-        if let Some(preferred) = self.paxos.hand_back(cx, id) {
+        if let Some(preferred) = self.paxos.leadership.hand_back(cx, id) {
             inbox.decline_waiting(cx, id, Decline::Prefers(preferred));
         }
         if self.paxos.begin_import(cx, id) {
@@ -450,7 +455,7 @@ impl Journals {
     pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
         for id in self.journals_in_use() {
             self.paxos.on_view(cx, &mut self.parts, id);
-            self.parts.batcher.revise(cx, id);
+            self.parts.batcher.revise(cx, &self.paxos.leadership, id);
         }
         self.paxos.notice_lag(cx, old);
         self.plan_evictions(cx);
@@ -477,13 +482,13 @@ impl Journals {
     /// Does the regular work of all parts.
     pub fn tick(&mut self, cx: &mut Context) {
         let now = cx.now().mono;
-        self.parts.inbox.tick(now);
+        self.parts.inbox.tick(cx);
         self.paxos.tick(cx, &mut self.parts);
-        self.parts.upkeep.begin_sweeps(cx, &|cx, id| self.paxos.is_expected_leader(cx, id));
+        self.parts.upkeep.begin_sweeps(cx, &|cx, id| self.paxos.leadership.is_expected_here(cx, id));
         self.plan_evictions(cx);
         for id in migrate::due_imports(cx, &|id| self.parts.upkeep.paused_until(id)) {
             self.parts.upkeep.pause(id, now + IMPORT_TIMEOUT);
-            self.paxos.nudge(cx, id, cx.store.journal(id).applied().index + 1);
+            self.paxos.leadership.nudge(cx, id, cx.store.journal(id).applied().index + 1);
         }
         self.parts.index_next(cx);
         self.parts.waiters.tick(cx);
@@ -492,7 +497,7 @@ impl Journals {
     }
 
     fn plan_evictions(&mut self, cx: &mut Context) {
-        let is_led = |cx: &Context, id| self.paxos.is_expected_leader(cx, id);
+        let is_led = |cx: &Context, id| self.paxos.leadership.is_expected_here(cx, id);
         for id in self.parts.upkeep.plan_evictions(cx, self.parts.executor.quotas_mut(), &is_led) {
             self.paxos.on_nudge(cx, &mut self.parts, id, 0);
         }
@@ -603,14 +608,13 @@ impl Part for Journals {
     fn on_deadline(&mut self, cx: &mut Context, op: OpId) {
         let parts = &mut self.parts;
         parts.schedule.send_soon(parts.batcher.on_deadline(cx, op));
-        parts.forwarder.on_deadline(cx, op);
         parts.reads.on_deadline(cx, op);
         self.paxos.on_deadline(cx, parts, op);
     }
 
     fn on_hedge(&mut self, cx: &mut Context, op: OpId) {
         let parts = &mut self.parts;
-        parts.schedule.send_soon(parts.batcher.on_hedge(cx, op));
+        parts.schedule.send_soon(parts.batcher.on_hedge(cx, &self.paxos.leadership, op));
         let fallback = parts.forwarder.tick(cx, op);
         parts.submit(cx, fallback);
         self.paxos.on_hedge(cx, parts, op);

@@ -7,7 +7,6 @@ use super::caller::Submission;
 use super::execute::{Disk, Executor, LOAD_COUNT_MAX, Loading, stop_in};
 use super::paxos::{self, ReplyTo};
 use super::responder::Responder;
-use crate::base::Micros;
 use crate::data::calls::StepFacts;
 use crate::data::client::{Refusal, Requester};
 use crate::data::context::Context;
@@ -113,10 +112,6 @@ impl Reader {
 }
 
 impl paxos::Reader for Reader {
-    fn deadline(&self) -> Option<Micros> {
-        if let Reader::Client(submission) = self { Some(submission.caller.deadline) } else { None }
-    }
-
     fn key(&self) -> Option<&Bytes> {
         self.transactions().first().map(Transaction::key)
     }
@@ -190,8 +185,8 @@ impl Reads {
         loads_left: u8,
     ) -> ReadOutcome {
         let (op, transactions) = (cx.op_id(), reader.transactions());
-        if let Some(deadline) = paxos::Reader::deadline(&reader) {
-            cx.arm_deadline(PartId::Journal, op, deadline);
+        if let Reader::Client(submission) = &reader {
+            cx.arm_deadline(PartId::Journal, op, submission.caller.deadline(cx));
         }
         let missing_count = executor.load(cx, id, transactions, Loading::Read(op));
         if missing_count == 0 {
@@ -234,8 +229,8 @@ impl Reads {
             return;
         };
         caller.renew(cx, cx.transport.heard_at(cx.me(), id.partition));
-        if cx.now().mono < caller.deadline {
-            return cx.arm_deadline(PartId::Journal, op, caller.deadline);
+        if cx.now().mono < caller.deadline(cx) {
+            return cx.arm_deadline(PartId::Journal, op, caller.deadline(cx));
         }
         cx.refuse(caller.client, Refusal::NoQuorum { answered: 0, needed: cx.votes_needed(id.partition) });
         self.loads.remove(op);

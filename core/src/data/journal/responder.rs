@@ -5,7 +5,7 @@
 
 use super::caller::{Caller, Replier, Submission, Verdicts, refusal_for};
 use super::paxos::{ReplyTo, Unsynced};
-use crate::base::Bug;
+use crate::base::{Bug, Micros};
 use crate::data::calls::StepFacts;
 use crate::data::client::{Refusal, Reply};
 use crate::data::context::Context;
@@ -26,6 +26,7 @@ struct HeldReply {
     /// The client hears this if the write fails or takes too long.
     refusal: Refusal,
     until: Until,
+    deadline: Micros,
 }
 
 impl Responder {
@@ -62,10 +63,11 @@ impl Responder {
         }
         let refusal = refusal_for(&transactions, Refusal::InDoubt { acks: 0, needed: 1 });
         cx.transport.begin_waits(until.into(), 1);
+        let deadline = caller.deadline(cx);
         cx.store.wait(
             until,
-            self.replies.add(HeldReply { caller, reply, refusal, until }),
-            Some(caller.deadline),
+            self.replies.add(HeldReply { caller, reply, refusal, until, deadline }),
+            Some(deadline),
         );
     }
 
@@ -79,13 +81,13 @@ impl Responder {
             return cx.reply(held.caller.client, held.reply);
         }
         // The client's time begins again for as long as the disk makes progress.
-        let (now, expired) = (cx.now().mono, held.caller.deadline);
-        if expired <= now && !cx.transport.is_disk_hung() && !cx.store.has_log_failed() {
+        let (now, until) = (cx.now().mono, held.until);
+        if !cx.transport.is_disk_hung() {
             held.caller.renew(cx, now);
         }
-        let (until, deadline) = (held.until, held.caller.deadline);
-        if expired < deadline && now < deadline {
-            return cx.store.wait(until, self.replies.add(held), Some(deadline));
+        let deadline = held.caller.deadline(cx);
+        if held.deadline <= now && now < deadline && !cx.store.has_log_failed() {
+            return cx.store.wait(until, self.replies.add(HeldReply { deadline, ..held }), Some(deadline));
         }
         cx.transport.end_wait(until.into(), false);
         cx.refuse(held.caller.client, held.refusal);

@@ -4,13 +4,14 @@
 //! An owner sees each change when it applies a step. Another node asks the nearest owner to tell it. Because
 //! such a message may get lost, the first waiter of each key also looks once a second.
 
-use super::paxos::{ReplyTo, electorate, is_heard, nearest};
+use super::paxos::{ReplyTo, electorate, nearest};
 use crate::base::{BTreeMap, BTreeSet, Bug, MemberId, Micros, hash_key};
 use crate::data::client::{Refusal, Reply, RequestId, Wait, Waiter};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::timers::Timer;
 use crate::data::timing::{WAITER_POLL_AFTER_WAKE, WAITER_POLL_EVERY, WATCHED_FOR};
+use crate::data::transport::Health;
 use crate::message::JournalMessage as Message;
 use crate::value::{Held, Kind, key_in};
 use alloc::vec::Vec;
@@ -57,7 +58,7 @@ struct Queue {
 fn watch(cx: &mut Context, (id, hash, kind): Topic) -> Option<MemberId> {
     let owners =
         (!cx.owns(id.partition)).then(|| nearest(cx, electorate(cx, id.partition).voting_members()))?;
-    let owner = owners.into_iter().find(|owner| is_heard(cx, *owner, id.partition))?;
+    let owner = owners.into_iter().find(|owner| cx.transport.health(*owner, id.partition) == Health::Up)?;
     cx.send_journal(id, owner, 0, Message::Watch { hash, kind });
     Some(owner)
 }
@@ -206,7 +207,9 @@ impl Waiters {
         self.streams.retain(|topic, _| self.queues.contains_key(topic) || self.watchers.contains_key(topic));
         for (topic, queue) in self.queues.iter_mut() {
             if queue.poll_at <= now
-                || queue.source.is_some_and(|owner| !is_heard(cx, owner, topic.0.partition))
+                || queue
+                    .source
+                    .is_some_and(|owner| cx.transport.health(owner, topic.0.partition) != Health::Up)
             {
                 (queue.poll_at, queue.source) = (now + WAITER_POLL_EVERY, watch(cx, *topic));
                 due.push(*topic);

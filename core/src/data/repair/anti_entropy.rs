@@ -20,6 +20,7 @@ use crate::data::store::{
     HashPage, HashRange, PageResult, Paging, Stored, group_of, leaves_range, partitions_of,
 };
 use crate::data::timers::{is_large, transfer_time};
+use crate::data::transport::Room;
 use crate::message::{DataMessage, OpId, Reason, RefusedWhy, RoundStep, SumsOf, Write, WriteAnswer};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -205,7 +206,7 @@ impl AntiEntropy {
         for (cell_key, cell) in &page.entries {
             let Some((key, sum)) = sum_of(cell_key, cell) else { continue };
             let (is_lacking, is_large) = (theirs.binary_search(&sum).is_err(), is_large(cell));
-            if is_lacking && is_large && cx.peers.is_full(peer, cx.now().mono) {
+            if is_lacking && is_large && cx.peers.room(peer, cx.now().mono) == Room::Full {
                 is_all_sent = false;
             } else if is_lacking {
                 let op = cx.op_id();

@@ -20,6 +20,7 @@ use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::store::key::{cell_of_hint, hints_range, place_of_hint};
 use crate::data::store::{PageRange, PageResult, Paging, ReadResult};
 use crate::data::timers::is_large;
+use crate::data::transport::Room;
 use crate::message::{DataMessage, OpId, Reason, RefusedWhy, Write, WriteAnswer};
 use bytes::Bytes;
 
@@ -163,7 +164,7 @@ impl Handoff {
         awaiting.order();
         awaiting.dedup();
         let is_large = is_large(&cell);
-        if is_large && awaiting.iter().any(|to| cx.peers.is_full(*to, cx.now().mono)) {
+        if is_large && awaiting.iter().any(|to| cx.peers.room(*to, cx.now().mono) == Room::Full) {
             return;
         }
         let (op, epoch) = (cx.op_id(), cx.epoch());

@@ -58,6 +58,11 @@ impl DiskHealth {
         }
     }
 
+    /// Begins the waits again after a pause of the shard, which says nothing about its disk.
+    pub fn on_resume(&mut self, now: Micros) {
+        self.queues.iter_mut().for_each(|queue| queue.since = now);
+    }
+
     /// Counts no time before then against the disk.
     pub fn excuse_until(&mut self, until: Micros) {
         self.excused_until = self.excused_until.max(until);

@@ -1,20 +1,20 @@
-//! Carries the messages of a shard's journals, and judges whether their peers are silent.
+//! Carries the messages of a shard's journals, and judges their peers: see [`Transport::health`].
 //!
 //! Slow is not silent, and nothing is sent again by a timer. A shard that has waited for a peer for a moment
 //! sends it a heartbeat with a list of what it waits for. The acknowledgement shows that the peer is alive,
 //! and names what it does not hold. Only that is sent again, so a slow disk or a narrow link never gets more
 //! work for being slow.
 //!
-//! A peer is *overdue* if it owes an answer and has sent nothing for [`SILENT_AFTER`] and the round trip. It
-//! is *silent* if it is overdue, or if it calls itself *degraded*: its disk hangs, or this shard is overdue
-//! there. With that mark a node that can send but not hear keeps others from waiting for it.
+//! A peer is *overdue* if it owes an answer and has sent nothing for [`SILENT_AFTER`] and the round trip,
+//! counted from the end of this shard's last pause. It calls itself *degraded* if its disk hangs, or if this
+//! shard is overdue there. With that mark a node that can send but not hear keeps others from waiting for it.
 //!
 //! The transport does not know what a message means. It performs nothing either: its driver drains
 //! [`Transport::poll`] after each call.
 
 mod chunks;
+mod contact;
 mod disk;
-mod health;
 mod heartbeat;
 mod peers;
 #[cfg(test)]
@@ -22,26 +22,38 @@ mod tests;
 
 pub use disk::DiskWait;
 pub use heartbeat::{Outstanding, heartbeat_pause};
-pub use peers::{Peers, with_jitter};
+pub use peers::{Peers, Room, with_jitter};
 
 use super::io::Config;
 use super::pending::OpIds;
 use super::store::JournalId;
 use super::timers::transfer_time_of;
-use super::timing::{HEARTBEAT_EVERY, OUTGOING_CHUNKS_KEPT_FOR, SILENT_AFTER, TICK_EVERY};
+use super::timing::{OUTGOING_CHUNKS_KEPT_FOR, SILENT_AFTER, TICK_EVERY};
 use crate::base::{BTreeMap, BTreeSet, Bug, KeyspaceId, MemberId, Micros, Order, PartitionId};
 use crate::base::{Sabotage, ShardIndex};
 use crate::message::{Awaited, JournalMessage as Message, JournalPacket, OpId};
 use crate::ring::{ClusterView, Liveness};
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use chunks::{Incoming, Next, Outgoing};
+use contact::{Contact, Stopwatch, time_to_store};
 use disk::DiskHealth;
-use health::{Health, time_to_store};
 use heartbeat::Heartbeats;
 
 /// One shard of a peer: its member, and the lowest partition that it shares with this shard. A shard may
 /// stall alone, so each is judged by itself.
 pub type Lane = (MemberId, PartitionId);
+
+/// How a peer is, from best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Health {
+    Up,
+    /// Gossip doubts it. It keeps the requests that it has, and gets new ones only if no other owner is up.
+    Suspected,
+    /// It is overdue or degraded, so nothing waits for it. This node is silent while its own disk hangs.
+    Silent,
+    /// Nothing reaches it, or it is down and not heard. Nothing is kept for it.
+    Gone,
+}
 
 /// What the driver has to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +70,8 @@ pub struct Transport {
     chunk_bytes: usize,
     sabotage: Sabotage,
     now: Micros,
+    /// The end of this shard's last pause.
+    resumed_at: Micros,
     view: Option<Arc<ClusterView>>,
     /// By member: its number of shards, or this node's if that is greater.
     lane_counts: BTreeMap<MemberId, u8>,
@@ -72,7 +86,7 @@ pub struct Transport {
 
 #[derive(Debug, Clone, Default)]
 struct Link {
-    health: Health,
+    contact: Contact,
     heartbeats: Heartbeats,
     outgoing: Outgoing,
     incoming: Incoming,
@@ -89,6 +103,7 @@ impl Transport {
             chunk_bytes: config.chunk_bytes as usize,
             sabotage: config.sabotage,
             now,
+            resumed_at: Micros(0),
             view: None,
             lane_counts: BTreeMap::new(),
             links: BTreeMap::new(),
@@ -103,15 +118,22 @@ impl Transport {
         self.view = Some(view);
     }
 
-    /// Takes the time. After a pause of its own, a shard reads its input before it calls anyone overdue.
     #[inline]
     pub fn advance(&mut self, now: Micros) {
         self.now = now;
-        if self.tick_at.is_some_and(|at| at + HEARTBEAT_EVERY < now) {
-            let excused_until = now - Micros(SILENT_AFTER.0 / 2);
-            self.disk.excuse_until(excused_until);
-            self.links.values_mut().for_each(|link| link.health.on_own_pause(now, excused_until));
-        }
+    }
+
+    /// Notes that a pause of this shard has just ended.
+    #[cold]
+    pub fn on_resume(&mut self) {
+        self.resumed_at = self.now;
+        self.disk.on_resume(self.now);
+    }
+
+    /// See [`super::context::Context::silent_from`].
+    #[inline]
+    pub fn silent_from(&self, began: Micros) -> Micros {
+        began.max(self.resumed_at)
     }
 
     #[inline]
@@ -151,42 +173,35 @@ impl Transport {
 
     // --- the health of peers ---
 
-    /// Returns the present less the round trip to a member. Waits for that member are measured against this.
-    fn now_for(&self, member: MemberId) -> Micros {
-        self.now - with_jitter(self.view().round_trip(member))
+    fn stopwatch(&self, member: MemberId) -> Stopwatch {
+        let trip = with_jitter(self.view().round_trip(member));
+        Stopwatch { now: self.now, resumed_at: self.resumed_at, trip }
     }
 
-    /// Whether a member is silent, as the module defines it. This node is silent while its disk hangs.
-    pub fn is_silent(&self, member: MemberId, partition: PartitionId) -> bool {
-        if member == self.view().me {
-            return self.is_disk_hung();
+    /// Says how a member's shard for a partition is. Its own messages count for more than gossip, whose probes
+    /// may wait behind traffic or behind large work.
+    pub fn health(&self, member: MemberId, partition: PartitionId) -> Health {
+        let view = self.view();
+        if member == view.me {
+            return if self.is_disk_hung() { Health::Silent } else { Health::Up };
         }
-        let is_silent = |link: &Link| link.health.is_silent(self.now, self.now_for(member));
-        self.is_gone(member, partition) || self.link(member, partition).is_some_and(is_silent)
+        let (contact, watch) =
+            (self.link(member, partition).map(|link| &link.contact), self.stopwatch(member));
+        let is_heard = || contact.is_some_and(|it| self.now < it.heard_at(self.now) + it.patience(watch));
+        match view.liveness_of(member) {
+            _ if view.unreachable.contains(&member) || view.topology.member(member).is_none() => Health::Gone,
+            Liveness::Down if !is_heard() => Health::Gone,
+            _ if contact.is_some_and(|it| it.is_silent(watch)) => Health::Silent,
+            Liveness::Up => Health::Up,
+            liveness if liveness != Liveness::Down && is_heard() => Health::Up,
+            _ => Health::Suspected,
+        }
     }
 
-    /// Whether the view says that nothing reaches a member. A busy member misses probes too, so a report that
-    /// it is down says nothing new.
-    pub fn is_gone(&self, member: MemberId, partition: PartitionId) -> bool {
-        (self.view().liveness_of(member) == Liveness::Down && !self.is_busy(member, partition))
-            || self.view().unreachable.contains(&member)
-    }
-
-    /// Whether a member has announced large work that may still hold its thread up.
-    pub fn is_busy(&self, member: MemberId, partition: PartitionId) -> bool {
-        self.link(member, partition).is_some_and(|link| link.health.is_busy(self.now))
-    }
-
-    /// Whether a sign of life from that time is still fresh.
-    pub fn is_recent(&self, member: MemberId, partition: PartitionId, heard_at: Micros) -> bool {
-        let waited = self.now_for(member).since(heard_at);
-        waited < SILENT_AFTER
-            || self.link(member, partition).is_some_and(|link| waited < link.health.silence_max(self.now))
-    }
-
-    /// Whether a peer that was asked at that time is due a heartbeat.
-    pub fn is_late(&self, member: MemberId, asked_at: Micros) -> bool {
-        member != self.view().me && self.now_for(member).since(asked_at) >= HEARTBEAT_EVERY
+    /// Returns for how long a member may say nothing.
+    pub fn patience(&self, member: MemberId, partition: PartitionId) -> Micros {
+        let watch = self.stopwatch(member);
+        self.link(member, partition).map_or(SILENT_AFTER + watch.trip, |link| link.contact.patience(watch))
     }
 
     /// Returns when a member last showed that it is not degraded.
@@ -194,7 +209,12 @@ impl Transport {
         if member == self.view().me && !self.is_disk_hung() {
             return self.now;
         }
-        self.link(member, partition).map_or(Micros(0), |link| link.health.heard_at(self.now))
+        self.link(member, partition).map_or(Micros(0), |link| link.contact.heard_at(self.now))
+    }
+
+    /// Whether a question from that time belongs into the next heartbeat.
+    pub fn is_late(&self, member: MemberId, asked_at: Micros) -> bool {
+        member != self.view().me && self.stopwatch(member).is_late(asked_at)
     }
 
     /// Whether a peer is in the middle of sending a large message.
@@ -262,7 +282,7 @@ impl Transport {
             return Some(packet);
         }
         // A peer that returns fetches the steps that it has missed. In the queue they would hold up all else.
-        if matches!(packet.message, Message::Accept { .. }) && self.is_silent(to, partition) {
+        if matches!(packet.message, Message::Accept { .. }) && self.health(to, partition) >= Health::Silent {
             self.link_mut(lane).outgoing.drop_steps(id);
         }
         if self.link_mut(lane).outgoing.push(partition, packet, weight) {
@@ -284,15 +304,15 @@ impl Transport {
     /// Marks a packet if this shard is degraded, and notes that the peer owes an answer if it is a question.
     /// Returns the queue of its lane.
     fn prepare(&mut self, lane: Lane, packet: &mut JournalPacket, weight: usize) -> &mut Outgoing {
-        let (now, now_for_peer, is_question) = (self.now, self.now_for(lane.0), packet.message.is_question());
+        let (watch, is_question) = (self.stopwatch(lane.0), packet.message.is_question());
         packet.is_degraded = self.is_disk_hung();
         if is_question {
             self.tick_soon();
         }
-        let Link { health, outgoing, .. } = self.link_mut(lane);
-        packet.is_degraded |= health.overdue_by(now, now_for_peer).is_some();
+        let Link { contact, outgoing, .. } = self.link_mut(lane);
+        packet.is_degraded |= contact.overdue_by(watch).is_some();
         if is_question {
-            health.on_asked(now, matches!(packet.message, Message::Heartbeat(_)), weight);
+            contact.on_asked(watch.now, matches!(packet.message, Message::Heartbeat(_)), weight);
         }
         outgoing
     }
@@ -375,7 +395,7 @@ impl Transport {
         let (now, link) = (self.now, self.link_mut(lane));
         if link.outgoing.on_ack(name, through) {
             // With the last chunk the peer has all of them to store.
-            link.health.excuse_until(now + time_to_store(through));
+            link.contact.excuse_until(now + time_to_store(through));
             self.send_chunks(lane, ops);
         }
     }
@@ -387,12 +407,14 @@ impl Transport {
         {
             self.links.retain(|(member, _), _| *member != from);
         }
-        let link = self.link_mut(lane_of(from, partition, count));
-        link.health.on_heard(now, packet.is_degraded);
+        let (resumed_at, link) = (self.resumed_at, self.link_mut(lane_of(from, partition, count)));
+        link.contact.on_heard(now, packet.is_degraded);
         if let Message::HeartbeatAck { busy_ms, .. } = packet.message {
             link.heartbeats.on_ack(packet.op);
             if !packet.is_degraded {
-                link.health.on_heartbeat_ack(now, packet.op, busy_ms);
+                // A heartbeat is named by the time at which it was sent, and 0 names none.
+                let sent_at = (packet.op != 0).then(|| Micros(packet.op).max(resumed_at));
+                link.contact.on_heartbeat_ack(now, sent_at, busy_ms);
             }
         }
         if packet.is_degraded {
@@ -425,18 +447,14 @@ impl Transport {
     }
 
     fn tick_link(&mut self, lane @ (member, partition): Lane, outstanding: &[Outstanding]) {
-        let view = self.view();
-        if view.topology.member(member).is_none() || (member != view.me && self.is_gone(member, partition)) {
+        if self.health(member, partition) == Health::Gone {
             self.links.remove(&lane);
             return;
         }
-        let (now, link) = (self.now, &self.links[&lane]);
-        let is_in_doubt = link.health.is_in_doubt(self.now_for(member)) || link.outgoing.is_busy();
-        let is_lost = link
-            .health
-            .overdue_by(now, self.now_for(member))
-            .is_some_and(|by| by >= OUTGOING_CHUNKS_KEPT_FOR);
-        if is_in_doubt || link.health.is_owing() || link.incoming.is_busy() {
+        let (now, watch, link) = (self.now, self.stopwatch(member), &self.links[&lane]);
+        let is_in_doubt = link.contact.is_in_doubt(watch) || link.outgoing.is_busy();
+        let is_lost = link.contact.overdue_by(watch).is_some_and(|by| by >= OUTGOING_CHUNKS_KEPT_FOR);
+        if is_in_doubt || link.contact.is_owing() || link.incoming.is_busy() {
             self.tick_soon();
         }
         let link = self.link_mut(lane);

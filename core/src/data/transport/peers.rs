@@ -1,8 +1,7 @@
 //! How fast each peer has answered lately, so that the best one is asked first, and whose disk is full.
 
-use crate::base::{MemberId, Micros, VecMap, VecSet};
+use crate::base::{MemberId, Micros, VecMap};
 use crate::data::timing::{HEDGE_FIRST, HEDGE_MAX, HEDGE_MIN, PEER_FULL_FOR, PEER_SLOW_FOR};
-use alloc::vec::Vec;
 
 /// How fast each peer has answered lately: whom to ask first, and how long to wait before asking another too.
 ///
@@ -10,10 +9,17 @@ use alloc::vec::Vec;
 #[derive(Debug, Clone, Default)]
 pub struct Peers {
     known: VecMap<MemberId, Peer>,
-    /// Members that have refused a write for lack of space, and until when that counts.
-    full: Vec<(MemberId, Micros)>,
-    /// Those that have done so, and have accepted no step that adds data since.
-    was_full: VecSet<MemberId>,
+    /// When members have last refused a write for lack of space, unless they have accepted data since.
+    full_at: VecMap<MemberId, Micros>,
+}
+
+/// Whether a peer's disk takes more data, from best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Room {
+    Free,
+    /// It was full when it was last tried, which is a while ago.
+    Unknown,
+    Full,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -56,24 +62,20 @@ impl Peers {
 
     /// A member has refused a write for lack of space.
     pub fn note_full(&mut self, member: MemberId, now: Micros) {
-        self.full.retain(|(known, until)| *known != member && now < *until);
-        self.full.push((member, now + PEER_FULL_FOR));
-        self.was_full.insert(member);
+        self.full_at.insert(member, now);
     }
 
     /// A member has accepted a step that adds data.
     pub fn note_room(&mut self, member: MemberId) {
-        self.was_full.remove(&member);
+        self.full_at.remove(&member);
     }
 
-    /// Whether its disk was full when it was last tried.
-    pub fn was_full(&self, member: MemberId) -> bool {
-        self.was_full.contains(&member)
-    }
-
-    /// Whether it has lately refused a write for lack of space.
-    pub fn is_full(&self, member: MemberId, now: Micros) -> bool {
-        self.full.iter().any(|(known, until)| *known == member && now < *until)
+    pub fn room(&self, member: MemberId, now: Micros) -> Room {
+        match self.full_at.get(&member) {
+            None => Room::Free,
+            Some(at) if now < *at + PEER_FULL_FOR => Room::Full,
+            Some(_) => Room::Unknown,
+        }
     }
 }
 

@@ -71,7 +71,7 @@ impl End {
     }
 
     fn finds_peer_silent(&self) -> bool {
-        self.transport.is_silent(self.peer, JOURNAL.partition)
+        self.transport.health(self.peer, JOURNAL.partition) == Health::Silent
     }
 }
 
@@ -177,21 +177,23 @@ fn a_hung_disk_marks_packets_and_makes_this_node_silent() {
     let [mut a, _] = ends();
     a.transport.begin_waits(DiskWait::Sync, 1);
     a.run(220, &[]);
-    assert!(a.transport.is_silent(MemberId(0), JOURNAL.partition));
+    assert_eq!(a.transport.health(MemberId(0), JOURNAL.partition), Health::Silent);
     assert!(a.send(JOURNAL, 0, notice())[0].1.is_degraded);
     a.transport.end_wait(DiskWait::Sync, true);
     assert!(!a.send(JOURNAL, 0, notice())[0].1.is_degraded);
 }
 
 #[test]
-fn a_pause_of_this_node_does_not_make_its_peer_silent() {
+fn a_pause_of_this_node_counts_neither_against_its_peer_nor_against_its_disk() {
     let [mut a, _] = ends();
     a.send(JOURNAL, 7, question());
+    a.transport.begin_waits(DiskWait::Sync, 1);
     a.transport.advance(a.transport.now + Micros::from_secs(5));
-    a.transport.tick(&mut []);
-    assert!(!a.finds_peer_silent());
-    a.run(100, &[]);
-    assert!(a.finds_peer_silent());
+    a.transport.on_resume();
+    a.run(180, &[]);
+    assert!(!a.finds_peer_silent() && !a.transport.is_disk_hung());
+    a.run(40, &[]);
+    assert!(a.finds_peer_silent() && a.transport.is_disk_hung());
 }
 
 #[test]

@@ -9,14 +9,15 @@
 //! is at work. A method that returns a journal asks for a call of [`Batcher::begin_request`] at the end of
 //! the turn.
 
-use super::request::{AfterDecline, LeaderHint, Request};
+use super::attempts::State;
+use super::request::{AfterDecline, Request};
 use crate::base::Micros;
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::data::calls::ReplyKind;
 use crate::data::client::{Presence, Refusal, RequestId, Requester};
 use crate::data::context::Context;
 use crate::data::journal::caller::{Caller, Submission, WAITED_TOO_LONG};
-use crate::data::journal::paxos::ReplyTo;
+use crate::data::journal::paxos::{Leadership, ReplyTo};
 use crate::data::pending::{Ops, PartId};
 use crate::data::store::{ByJournal, JournalId};
 use crate::data::timing::GATHER_MAX;
@@ -56,7 +57,6 @@ struct Queue {
     request: Option<Request>,
     /// The pause before the next request ends early once so many submissions wait.
     expected_count: usize,
-    hint: Option<LeaderHint>,
     /// The time of the last sign of work.
     worked_at: Micros,
 }
@@ -80,7 +80,7 @@ impl Batcher {
             cx.refuse(submission.caller.client, Refusal::StepTooLarge);
             return None;
         }
-        let (queue, deadline) = (self.journals.get_mut(id), submission.caller.deadline);
+        let (queue, deadline) = (self.journals.get_mut(id), submission.caller.deadline(cx));
         queue.waiting.push_back(submission);
         self.waiting_count += 1;
         let op = *queue.op.get_or_insert_with(|| {
@@ -99,7 +99,7 @@ impl Batcher {
     }
 
     /// Makes the next request of the transactions that wait, and sends it.
-    pub fn begin_request(&mut self, cx: &mut Context, id: JournalId) {
+    pub fn begin_request(&mut self, cx: &mut Context, leadership: &Leadership, id: JournalId) {
         let (actor, queue) = (self.actor(cx), self.journals.get_mut(id));
         let Some(op) = queue.op.filter(|_| queue.can_begin()) else { return };
         let (mut transactions, mut callers, mut bytes) = (Vec::new(), Vec::new(), 0);
@@ -126,12 +126,13 @@ impl Batcher {
         }
         if callers.is_empty() {
             self.ops.remove(op);
-            return queue.become_idle();
+            *queue = Queue::default();
+            return;
         }
         queue.expected_count = 0;
         queue.request = Some(Request::new(cx, (id, op, actor), transactions, callers, bytes));
         queue.arm_deadline(cx);
-        queue.tick(cx);
+        queue.tick(cx, leadership);
     }
 
     /// Takes a leader's answer, and replies to the clients. Also returns the verdicts of the transactions
@@ -140,20 +141,20 @@ impl Batcher {
     pub fn on_answer(
         &mut self,
         cx: &mut Context,
+        leadership: &mut Leadership,
         from: ReplyTo,
         attempt: u32,
         bytes: &Bytes,
     ) -> (Option<JournalId>, Vec<Verdict>) {
         let (queue, now) = (self.journals.get_mut(from.id), cx.now().mono);
-        let sent_at = queue.request.as_ref().and_then(|request| request.sent_at(from, attempt));
-        let Some((sent_at, Ok(answers))) = sent_at.map(|at| (at, Answers::decode(bytes))) else {
+        let sent = queue.request.as_ref().and_then(|request| request.attempts.get(from, attempt));
+        let Some((sent_at, Ok(answers))) = sent.map(|it| (it.at, Answers::decode(bytes))) else {
             return (None, Vec::new());
         };
         cx.peers.answered(from.member, now.since(sent_at));
         cx.trace_answered(from.op, from.member, Answered::Ack);
         queue.worked_at = now;
-        queue.hint =
-            queue.hint.filter(|it| it.member == from.member).map(|it| LeaderHint::new(it.member, now));
+        leadership.note_leader(from.id, from.member, now);
         let (request, due) = self.end_request(cx, from.id, answers.verdicts.len(), Ended::Done);
         (due, request.reply(cx, answers))
     }
@@ -163,13 +164,14 @@ impl Batcher {
     pub fn on_declined(
         &mut self,
         cx: &mut Context,
+        leadership: &mut Leadership,
         from: ReplyTo,
         decline: (u32, Decline, bool),
     ) -> Option<JournalId> {
         let queue = self.journals.get_mut(from.id);
-        match queue.request.as_mut()?.on_declined(cx, from, decline, &mut queue.hint)? {
+        match queue.request.as_mut()?.on_declined(cx, leadership, from, decline)? {
             AfterDecline::Retry => {
-                queue.tick(cx);
+                queue.tick(cx, leadership);
                 None
             }
             AfterDecline::Restamp => self.end_request(cx, from.id, 0, Ended::NotDone).1,
@@ -183,20 +185,19 @@ impl Batcher {
     }
 
     /// A leader does not hold an attempt. It gets another one, for it ignores one that it has seen.
-    pub fn on_lost(&mut self, cx: &mut Context, peer: ReplyTo, attempt: u32) {
-        let Some(&id) = self.ops.get(peer.op) else { return };
-        let queue = self.journals.get_mut(id);
-        if queue.request.as_mut().is_some_and(|request| request.on_lost(peer, attempt)) {
-            queue.hint = Some(LeaderHint::new(peer.member, cx.now().mono));
-            self.revise(cx, id);
+    pub fn on_lost(&mut self, cx: &mut Context, leadership: &Leadership, peer: ReplyTo, number: u32) {
+        let Some(queue) = self.ops.get(peer.op).map(|id| self.journals.get_mut(*id)) else { return };
+        if let Some(request) = &mut queue.request {
+            request.attempts.end(cx, (peer, number), State::Lost, Micros(0));
+            queue.tick(cx, leadership);
         }
     }
 
     /// Looks at a journal's request at once, because its leader may be gone.
-    pub fn revise(&mut self, cx: &mut Context, id: JournalId) {
+    pub fn revise(&mut self, cx: &mut Context, leadership: &Leadership, id: JournalId) {
         let queue = self.journals.get_mut(id);
-        queue.request.iter_mut().for_each(Request::make_due);
-        queue.tick(cx);
+        queue.request.iter_mut().for_each(|request| request.attempts.make_due());
+        queue.tick(cx, leadership);
     }
 
     /// Ends the request. Its transactions from the index `again` on go first into the next one.
@@ -223,7 +224,7 @@ impl Batcher {
         let answered_count = request.caller_count();
         let is_busy = answered_count >= BUSY_COUNT && queue.waiting.len() < TRANSACTION_COUNT_MAX;
         if queue.waiting.is_empty() && !is_busy {
-            queue.become_idle();
+            *queue = Queue::default();
             return (request, None);
         }
         let op = cx.op_id();
@@ -239,11 +240,11 @@ impl Batcher {
 
     /// The tick of a request is due, or the pause before the next request is over.
     #[must_use]
-    pub fn on_hedge(&mut self, cx: &mut Context, op: OpId) -> Option<JournalId> {
+    pub fn on_hedge(&mut self, cx: &mut Context, leadership: &Leadership, op: OpId) -> Option<JournalId> {
         let id = *self.ops.get(op)?;
         let queue = self.journals.get_mut(id);
         if queue.request.is_some() {
-            queue.tick(cx);
+            queue.tick(cx, leadership);
             return None;
         }
         queue.expected_count = 0;
@@ -262,18 +263,19 @@ impl Batcher {
             if caller.presence != Presence::Gone {
                 caller.renew(cx, queue.worked_at);
             }
-            if caller.deadline <= now {
+            let is_over = caller.deadline(cx) <= now;
+            if is_over {
                 self.waiting_count -= 1;
                 caller.refuse(cx, WAITED_TOO_LONG);
             }
-            caller.deadline > now
+            !is_over
         });
-        if let Some(request) = queue.request.as_mut().filter(|request| request.deadline() <= Some(now)) {
+        if let Some(request) = queue.request.as_mut().filter(|request| request.deadline(cx) <= Some(now)) {
             request.expire(cx, queue.worked_at);
             // Once a client was told that its transaction is not done, no owner may get that later.
             if request.is_surely_not_done() {
                 due = self.end_request(cx, id, 0, Ended::NotDone).1;
-            } else if request.deadline().is_none() {
+            } else if request.deadline(cx).is_none() {
                 due = self.end_request(cx, id, 0, Ended::Unknown).1;
             }
         }
@@ -297,12 +299,8 @@ impl Batcher {
 
     /// Lists the attempts that heartbeats should ask about. Returns whether any queue is not idle.
     pub fn list_outstanding(&self, cx: &Context, list: &mut Vec<Outstanding>) -> bool {
-        for (op, &id) in self.ops.iter() {
-            let request = self.journals.get(id).and_then(|queue| queue.request.as_ref());
-            let open = request.into_iter().flat_map(Request::open_attempts);
-            let late = open.filter(|(_, to, sent_at)| cx.transport.is_late(*to, *sent_at));
-            list.extend(late.map(|(attempt, to, _)| Outstanding { to, id, op, attempt }));
-        }
+        let requests = self.ops.iter().filter_map(|(_, id)| self.journals.get(*id)?.request.as_ref());
+        list.extend(requests.flat_map(|request| request.attempts.outstanding(cx)));
         self.ops.len() > 0
     }
 
@@ -341,27 +339,24 @@ impl Queue {
         self.request.is_none() && self.waiting.len() >= self.expected_count
     }
 
-    fn become_idle(&mut self) {
-        *self = Queue { hint: self.hint, ..Queue::default() };
-    }
-
-    fn tick(&mut self, cx: &mut Context) {
-        let Some(request) = self.request.as_mut().filter(|it| it.is_due(cx.now().mono)) else { return };
-        if request.is_sent() {
-            self.worked_at = request.renew(cx, self.worked_at);
+    fn tick(&mut self, cx: &mut Context, leadership: &Leadership) {
+        if self.request.as_mut().is_some_and(|request| request.attempts.take_tick(cx)) {
+            self.renew(cx);
+            self.request.iter_mut().for_each(|request| request.advance(cx, leadership));
         }
-        request.tick(cx, self.hint);
     }
 
+    /// Renews the clients of the request by the last sign of work.
     fn renew(&mut self, cx: &Context) {
-        if let Some(request) = &mut self.request {
-            self.worked_at = request.renew(cx, self.worked_at);
+        if let Some(request) = self.request.as_mut().filter(|it| !it.attempts.all().is_empty()) {
+            self.worked_at = self.worked_at.max(request.attempts.worked_at(cx));
+            request.callers_mut().for_each(|caller| caller.renew(cx, self.worked_at));
         }
     }
 
     fn arm_deadline(&mut self, cx: &mut Context) {
-        let waiting = self.waiting.iter().map(|submission| submission.caller.deadline);
-        self.armed = waiting.chain(self.request.as_ref().and_then(Request::deadline)).min();
+        let waiting = self.waiting.iter().map(|submission| submission.caller.deadline(cx));
+        self.armed = waiting.chain(self.request.as_ref().and_then(|it| it.deadline(cx))).min();
         if let Some((op, deadline)) = self.op.zip(self.armed) {
             cx.arm_deadline(PartId::Journal, op, deadline);
         }

@@ -2,8 +2,10 @@
 //! back.
 //!
 //! `batcher` gathers the transactions for each journal into one `request` at a time. `forward` has an owner
-//! run the reads that this node cannot. None of them knows what a leader does with a request.
+//! run the reads that this node cannot. Both find an owner through `attempts`. None of them knows what a leader
+//! does with a request.
 
+mod attempts;
 mod batcher;
 mod forward;
 mod request;

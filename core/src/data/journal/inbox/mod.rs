@@ -20,7 +20,8 @@ use crate::data::client::Requester;
 use crate::data::context::{Context, IN_FLIGHT_MAX};
 use crate::data::store::{ByJournal, JournalId};
 use crate::data::timers::transfer_time;
-use crate::data::timing::ANSWERS_KEPT_FOR;
+use crate::data::timing::{ANSWERS_KEPT_FOR, wait_max};
+use crate::data::transport::Health;
 use crate::message::{Decline, JournalRequest as Request, OpId, RefusedWhy, Step, StepId};
 use crate::value::Transaction;
 use crate::version::{Actor, Hlc};
@@ -45,8 +46,17 @@ struct Requests {
     proposed_in: StepId,
     /// The stamp and the number of each node's last attempt, so that a copy of a declined one is not taken.
     seen: SmallVec<[(Actor, (Hlc, u32)); 3]>,
-    /// The answers to the last applied request of each node, and until when they are kept.
-    answers: Vec<(RequestName, Bytes, Micros)>,
+    answers: Vec<Stored>,
+}
+
+/// The answers to the last applied request of a node.
+#[derive(Debug, Clone)]
+struct Stored {
+    name: RequestName,
+    bytes: Bytes,
+    applied_at: Micros,
+    /// When its node was last unable to ask for them.
+    absent_at: Micros,
 }
 
 /// Returns the stamp of a node's last request that the journal remembers.
@@ -149,10 +159,8 @@ impl Inbox {
                 return true;
             }
             let name @ (actor, stamp) = pending.name();
-            match (last_stamp(cx, id, actor), answers.iter().find(|(known, ..)| *known == name)) {
-                (Some(last), Some((_, bytes, _))) if last == stamp => {
-                    pending.answer(cx, responder, bytes.clone())
-                }
+            match (last_stamp(cx, id, actor), answers.iter().find(|it| it.name == name)) {
+                (Some(last), Some(it)) if last == stamp => pending.answer(cx, responder, it.bytes.clone()),
                 (Some(_), _) => pending.decline(cx, Decline::AnswersLost),
                 (None, _) => {
                     pending.decline(cx, Decline::Forgotten(cx.store.journal(id).state.summary.forgotten))
@@ -271,17 +279,17 @@ impl Inbox {
         self.journals.get_mut(id).waiting.drain(..).for_each(|mut pending| pending.decline(cx, why));
     }
 
-    /// Keeps the answers of an applied step, in case its requests come to this node next. Large ones are also
-    /// kept for as long as they travel.
+    /// Keeps the answers of an applied step, in case its requests come to this node next.
     pub fn remember_answers(&mut self, now: Micros, id: JournalId, step: &Step) {
         let answers = &mut self.journals.get_mut(id).answers;
         for (actor, stamp, bytes) in &step.answers {
-            answers.retain(|((known, _), ..)| known != actor);
-            answers.push((
-                (*actor, *stamp),
-                bytes.clone(),
-                now + ANSWERS_KEPT_FOR + transfer_time(Some(bytes)),
-            ));
+            answers.retain(|it| it.name.0 != *actor);
+            answers.push(Stored {
+                name: (*actor, *stamp),
+                bytes: bytes.clone(),
+                applied_at: now,
+                absent_at: now,
+            });
         }
     }
 
@@ -291,10 +299,17 @@ impl Inbox {
 
     // --- time ---
 
-    /// Drops the answers that have been kept long enough.
-    pub fn tick(&mut self, now: Micros) {
-        for id in self.journals.ids(&|_, it| it.answers.iter().any(|(.., until)| *until <= now)) {
-            self.journals.get_mut(id).answers.retain(|(.., until)| now < *until);
+    /// Drops the answers that their nodes have had time to ask for. A node that is not up may only be paused.
+    pub fn tick(&mut self, cx: &Context) {
+        let (now, cap) = (cx.now().mono, wait_max(cx.config().transaction_time));
+        for id in self.journals.ids(&|_, it| !it.answers.is_empty()) {
+            self.journals.get_mut(id).answers.retain_mut(|it| {
+                if cx.transport.health(it.name.0.member(), id.partition) != Health::Up {
+                    it.absent_at = now;
+                }
+                let until = (cx.silent_from(it.absent_at) + ANSWERS_KEPT_FOR).min(it.applied_at + cap);
+                now < until + transfer_time(Some(&it.bytes))
+            });
         }
     }
 

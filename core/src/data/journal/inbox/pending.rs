@@ -135,13 +135,10 @@ impl Pending {
     /// `is_under_way` is in a job or a proposal.
     pub fn tick(&mut self, cx: &mut Context, leader: LeaderStatus, is_under_way: bool) {
         let (now, partition) = (cx.now().mono, self.from.id.partition);
-        if leader.is_working
-            && now < self.deadline
-            && !self.is_declined
-            && !cx.has_bug(Bug::RequestTimeCountsWork)
-        {
+        if !self.is_declined && !cx.has_bug(Bug::RequestTimeCountsWork) {
             let cap = self.came_at + wait_max(Micros::from_millis(u64::from(self.request.time_max_ms)));
-            let renewed = cx.transport.heard_at(self.from.member, partition) + self.patience;
+            let heard_at = leader.is_working.then(|| cx.transport.heard_at(self.from.member, partition));
+            let renewed = cx.silent_from(heard_at.unwrap_or_default()) + self.patience;
             self.deadline = self.deadline.max(renewed.min(cap));
         }
         let is_other_owner = |it: &MemberId| *it != cx.me() && !self.request.passed_over.contains(it);

@@ -121,8 +121,10 @@ impl Fetches {
     }
 
     /// Whether the page of a fetch should have come even over a narrow link.
-    pub fn is_overdue(&self, op: OpId, now: Micros) -> bool {
-        self.in_flight.get(op).is_some_and(|fetch| fetch.sent_at + PAGE_OVERDUE_AFTER <= now)
+    pub fn is_overdue(&self, cx: &Context, op: OpId) -> bool {
+        self.in_flight
+            .get(op)
+            .is_some_and(|it| cx.silent_from(it.sent_at) + PAGE_OVERDUE_AFTER <= cx.now().mono)
     }
 
     /// Lists the fetches that heartbeats should ask about.

@@ -21,7 +21,7 @@ use crate::data::context::Context;
 use crate::data::io::ToControl;
 use crate::data::store::{ByJournal, JournalId};
 use crate::data::timing::{CATCH_UP_ASK_EVERY, CATCH_UP_ROUND_MAX, LACKING_MAX, LEADER_BEHIND_MAX};
-use crate::data::transport::Lane;
+use crate::data::transport::{Health, Lane};
 use crate::message::{HeadQuery, JournalMessage as Message, JournalPage as Page, OpId, RefusedWhy, StepId};
 use crate::ring::ClusterView;
 use alloc::vec::Vec;
@@ -149,7 +149,7 @@ impl Lag {
         self.lacking.retain(|id, (step, _)| cx.owns(id.partition) && cx.store.journal(*id).applied() < *step);
         for id in follower.lagging(cx) {
             let (_, since) = *self.lacking.entry(id).or_insert((follower.commit(id), now));
-            if follower.needs_snapshot(cx, id) || since + LACKING_MAX <= now {
+            if follower.needs_snapshot(cx, id) || cx.silent_from(since) + LACKING_MAX <= now {
                 self.fall_behind(cx, id);
             }
         }
@@ -352,7 +352,7 @@ impl Round {
         }
         let is_awaited = |source: &MemberId| {
             self.answers.iter().all(|(member, _)| member != source)
-                && !cx.transport.is_silent(*source, id.partition)
+                && cx.transport.health(*source, id.partition) < Health::Silent
         };
         if sources.iter().any(is_awaited) {
             return State::Asking;

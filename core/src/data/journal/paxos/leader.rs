@@ -340,7 +340,7 @@ impl Leader {
         LeaderStatus {
             lacks_majority: term
                 .is_some_and(|term| !matches!(term.phase(), Phase::Building(_)) && !term.hears_majority(cx)),
-            is_behind: lead.behind_since.is_some_and(|since| since + behind_max <= now),
+            is_behind: lead.behind_since.is_some_and(|since| cx.silent_from(since) + behind_max <= now),
             is_working: refusal.is_none_or(|error| *error == lsm::Error::Overloaded)
                 && term.is_none_or(|term| !term.is_refused(cx)),
             lacks_room_to_import: term.is_some_and(|term| {

@@ -1,6 +1,6 @@
-//! Who leads each journal, as far as this node has seen, and when a leader hands its journal back.
+//! Who leads each journal, as far as this node has seen or was told, and when a leader hands its journal back.
 //!
-//! This is a hint that keeps leaders from competing. Safety does not rest on it.
+//! This hint says where requests go first, and keeps leaders from competing. Safety does not rest on it.
 
 use super::owners::candidates;
 use crate::base::{Bug, MemberId, Micros};
@@ -8,6 +8,7 @@ use crate::data::context::Context;
 use crate::data::store::{ByJournal, JournalId};
 use crate::data::timers::transfer_time;
 use crate::data::timing::HAND_BACK_AFTER;
+use crate::data::transport::Health;
 use crate::message::JournalMessage as Message;
 
 #[derive(Debug, Clone, Default)]
@@ -15,7 +16,7 @@ pub struct Leadership(ByJournal<Hint>);
 
 #[derive(Debug, Clone, Default)]
 struct Hint {
-    /// The leader whose ballot was last heard, and when.
+    /// The leader that was last heard or named, and when.
     leader: Option<(MemberId, Micros)>,
     /// When this node began to lead, or was last needed in place of another owner.
     needed_at: Micros,
@@ -41,20 +42,24 @@ impl Leadership {
     /// successor would have to store that step too, and be displaced during the same pause.
     pub fn working_leader(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
         let (leader, at) = self.0.get(id)?.leader?;
-        let may_be_storing = || {
-            let open = cx.store.journal(id).accepted.values().next_back().map(|(_, step)| step.bytes());
-            cx.now().mono.since(at) < transfer_time(open) && !cx.view().unreachable.contains(&leader)
-        };
-        let is_heard = cx.transport.is_recent(leader, id.partition, at) && cx.view().is_usable(leader);
-        ((is_heard || may_be_storing()) && !cx.has_bug(Bug::WorkingProposerDisplaced)).then_some(leader)
+        let open = cx.store.journal(id).accepted.values().next_back().map(|(_, step)| step.bytes());
+        let is_fresh =
+            cx.now().mono < at + cx.transport.patience(leader, id.partition).max(transfer_time(open));
+        let is_working = is_fresh && cx.transport.health(leader, id.partition) != Health::Gone;
+        (is_working && !cx.has_bug(Bug::WorkingProposerDisplaced)).then_some(leader)
     }
 
     /// Returns the leader that is at work, or else the owner that would be asked first.
-    pub fn expected_leader(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
+    fn expected_leader(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
         self.working_leader(cx, id).or_else(|| candidates(cx, id.partition).first().copied())
     }
 
-    /// Asks that leader to commit steps up to an index, empty ones if need be.
+    /// Whether this node leads a journal, or would be asked to.
+    pub fn is_expected_here(&self, cx: &Context, id: JournalId) -> bool {
+        self.expected_leader(cx, id) == Some(cx.me())
+    }
+
+    /// Asks the expected leader to commit steps up to an index, empty ones if need be.
     pub fn nudge(&self, cx: &mut Context, id: JournalId, through: u64) {
         if let Some(leader) = self.expected_leader(cx, id) {
             cx.send_journal(id, leader, 0, Message::Nudge { through });

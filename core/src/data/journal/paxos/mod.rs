@@ -109,9 +109,10 @@ mod tests;
 mod vote_transfer;
 
 pub use leader::{Demand, LeaderStatus};
+pub use leadership::Leadership;
 pub use owners::{
-    candidates, check_epoch, check_majority, check_own_epoch, electorate, has_void_data, is_heard,
-    is_sole_owner, is_unused, may_lead, nearest,
+    candidates, check_epoch, check_majority, check_own_epoch, electorate, has_void_data, is_sole_owner,
+    is_unused, may_lead, nearest,
 };
 pub use proposal::Committed;
 pub use reply_to::{ReplyTo, Unsynced};

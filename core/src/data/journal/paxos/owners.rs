@@ -15,9 +15,9 @@ use crate::base::{Bug, Epoch, MemberId, Members, Order, PartitionId};
 use crate::data::client::Refusal;
 use crate::data::context::Context;
 use crate::data::store::JournalId;
+use crate::data::transport::{Health, Room};
 use crate::message::RefusedWhy;
 use crate::quorum::Electorate;
-use crate::ring::Liveness;
 
 /// Returns the acceptors of a partition. An owner that is refilling a lost store is asked, and does not
 /// count.
@@ -108,37 +108,28 @@ pub fn is_unused(cx: &Context, id: JournalId) -> bool {
     cx.view().extension.is_single(id.keyspace) && cx.view().partition_of(id.keyspace, b"") != id.partition
 }
 
-/// Whether gossip or a recent message says that a member is up. Gossip alone may suspect a member whose
-/// probes wait in a long queue.
-pub fn is_heard(cx: &Context, member: MemberId, partition: PartitionId) -> bool {
-    match cx.view().liveness_of(member) {
-        _ if member == cx.me() => true,
-        Liveness::Up => true,
-        Liveness::Down => false,
-        _ => cx.transport.is_recent(member, partition, cx.transport.heard_at(member, partition)),
-    }
-}
-
 /// Whether a leader can expect an answer from an acceptor. This node's own disk is judged elsewhere.
 pub fn is_answering(cx: &Context, id: JournalId, acceptor: MemberId) -> bool {
     acceptor == cx.me()
-        || !cx.transport.is_silent(acceptor, id.partition)
+        || cx.transport.health(acceptor, id.partition) < Health::Silent
         || cx.has_bug(Bug::ProposesWithoutMajority)
 }
 
-/// Returns the owners that may lead, the preferred one first. All nodes ask the same one, so leaders rarely
-/// compete. A suspected owner is left out while another answers, for it may run a request and never say so.
+/// Returns the healthiest owners that may lead, the preferred one first. All nodes ask the same one, so leaders
+/// rarely compete. A suspected owner is left out while another is up, for it may run a request and never say
+/// so.
 pub fn candidates(cx: &Context, partition: PartitionId) -> Members {
     let (state, now) = (cx.partition(partition), cx.now().mono);
     let new = state.next.iter().filter(|it| !state.owners.contains(it) && !cx.view().extension.is_learning);
-    let mut candidates: Members =
-        state.owners.iter().chain(new).copied().filter(|owner| cx.view().is_usable(*owner)).collect();
-    if candidates.iter().any(|member| is_heard(cx, *member, partition)) {
-        candidates.retain(|member| is_heard(cx, *member, partition));
+    let (mut candidates, mut best) = (Members::new(), Health::Suspected);
+    for &owner in state.owners.iter().chain(new).filter(|owner| cx.view().is_usable(**owner)) {
+        let health = cx.transport.health(owner, partition);
+        if health < best {
+            (candidates, best) = (Members::new(), health);
+        }
+        candidates.extend((health == best).then_some(owner));
     }
-    candidates.order_by_key(|it| {
-        (cx.transport.is_silent(*it, partition), cx.peers.is_slow(*it, now), cx.peers.is_full(*it, now))
-    });
+    candidates.order_by_key(|it| (cx.peers.is_slow(*it, now), cx.peers.room(*it, now) == Room::Full));
     candidates
 }
 

@@ -5,6 +5,7 @@ use super::space::needs_space;
 use crate::base::{Bug, MemberId, Members};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
+use crate::data::transport::Room;
 use crate::message::Step;
 use crate::quorum::Electorate;
 
@@ -98,17 +99,14 @@ impl Proposal {
         if !self.full.contains(&acceptor) && acceptors.voting_members().any(|it| it == acceptor) {
             self.full.push(acceptor);
         }
-        let has_space = |it| self.may_have_space(cx, it) && is_answering(cx, id, it);
+        let has_space = |it| !self.full.contains(&it) && is_answering(cx, id, it);
         needs_space(&self.step, self.is_recovered) && !acceptors.is_decided(has_space)
     }
 
     /// Whether the acceptors that have not refused it for lack of space are no majority.
     pub fn lacks_space(&self, cx: &Context, acceptors: &Electorate) -> bool {
-        !self.full.is_empty() && !acceptors.is_decided(|it| self.may_have_space(cx, it))
-    }
-
-    fn may_have_space(&self, cx: &Context, acceptor: MemberId) -> bool {
-        !self.full.contains(&acceptor) && cx.view().is_usable(acceptor)
+        let may_have_space = |it| !self.full.contains(&it) && cx.view().is_usable(it);
+        !self.full.is_empty() && !acceptors.is_decided(may_have_space)
     }
 
     /// Returns the acceptors that may be asked now.
@@ -130,16 +128,15 @@ impl Proposal {
         if is_new && self.is_announced() {
             due.retain(|it| *it != me);
         }
-        let may_be_refused = is_large || due.iter().any(|it| cx.peers.was_full(*it));
-        if !may_be_refused
+        let may_refuse = |it| is_large || cx.peers.room(it, cx.now().mono) != Room::Free;
+        if !due.iter().copied().any(may_refuse)
             || !needs_space(&self.step, self.is_recovered)
             || cx.has_bug(Bug::FullVoterNotAskedFirst)
         {
             return due;
         }
-        let is_there = |it| cx.view().is_usable(it) && is_answering(cx, id, it);
-        let goes_first = |it| it != me && (is_large || cx.peers.was_full(it));
-        if !acceptors.is_decided(|it| self.has_vote_of(it) || (is_there(it) && !goes_first(it))) {
+        let goes_first = |it| it != me && may_refuse(it);
+        if !acceptors.is_decided(|it| self.has_vote_of(it) || (is_answering(cx, id, it) && !goes_first(it))) {
             due.retain(|it| goes_first(*it));
         }
         due

@@ -55,8 +55,6 @@ struct Round<R> {
     is_hedged: bool,
     /// The time until the hedge, and from there until the round is given up.
     patience: Micros,
-    /// The earliest deadline of its clients.
-    deadline: Micros,
 }
 
 #[derive(Debug, Clone)]
@@ -122,7 +120,7 @@ impl<R: Reader> ReadIndex<R> {
         machine: &mut impl StateMachine<Reader = R>,
         ids: &[JournalId],
     ) -> Option<(OpId, Heads)> {
-        let (mut polls, mut deadline, mut trip) = (Vec::new(), Micros(u64::MAX), Micros(0));
+        let (mut polls, mut trip) = (Vec::new(), Micros(0));
         for &id in ids {
             let readers = core::mem::take(&mut self.journals.get_mut(id).readers);
             if readers.is_empty() {
@@ -134,7 +132,6 @@ impl<R: Reader> ReadIndex<R> {
                 machine.on_unreadable(cx, id, readers);
                 continue;
             }
-            deadline = readers.iter().filter_map(R::deadline).fold(deadline, Micros::min);
             trip = trip.max(cx.longest_trip(id.partition));
             polls.reserve(ids.len() - polls.len());
             polls.push(Poll::new(cx, id, readers));
@@ -149,8 +146,8 @@ impl<R: Reader> ReadIndex<R> {
         queries.send(cx, op);
         let own = (0..).zip(&polls).map(|(number, poll)| (number, Ok(cx.store.head(poll.id)))).collect();
         let (open_count, patience) = (polls.len(), READ_INDEX_HEDGE_AFTER + trip);
-        self.rounds.insert(op, Round { polls, open_count, is_hedged: false, patience, deadline });
-        cx.arm_hedge(PartId::Journal, op, deadline.min(cx.now().mono + patience));
+        self.rounds.insert(op, Round { polls, open_count, is_hedged: false, patience });
+        cx.arm_hedge(PartId::Journal, op, cx.now().mono + patience);
         Some((op, own))
     }
 
@@ -257,10 +254,10 @@ impl<R: Reader> ReadIndex<R> {
             return;
         }
         let (now, mut queries) = (cx.now().mono, Queries::default());
-        cx.arm_hedge(PartId::Journal, op, round.deadline.min(now + round.patience));
+        cx.arm_hedge(PartId::Journal, op, now + round.patience);
         for (number, poll) in (0..).zip(&mut round.polls).filter(|(_, poll)| !poll.readers.is_empty()) {
             let late = poll.asked.iter().filter(|asked| poll.answers.iter().all(|it| it.0 != **asked));
-            late.for_each(|member| cx.peers.missed(*member, now));
+            late.for_each(|member| cx.missed(*member));
             if let Some(index) = poll.read_index {
                 leadership.nudge(cx, poll.id, index);
             }

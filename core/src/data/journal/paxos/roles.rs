@@ -19,14 +19,14 @@ use super::state_machine::StateMachine;
 use super::term::{Phase, RegisterPage};
 use super::vote_transfer::{Inherited, VoteTransfer};
 use crate::base::trace::Answered;
-use crate::base::{Bug, Epoch, MemberId, Members, Micros, PartitionId};
+use crate::base::{Bug, Epoch, MemberId, Members, PartitionId};
 use crate::data::catch_up::{Progress, Standing};
 use crate::data::context::{Context, Envelope, refusal_of};
 use crate::data::io::ToControl;
 use crate::data::pending::{PartId, Token};
 use crate::data::store::{JournalId, PageResult, Until, group_of, is_sliced};
 use crate::data::timing::FETCH_TIMEOUT;
-use crate::data::transport::Outstanding;
+use crate::data::transport::{Health, Outstanding};
 use crate::lsm::{self, Purpose};
 use crate::message::{Ballot, Decline, JournalHistory as History, JournalMessage as Message};
 use crate::message::{JournalPage as Page, OpId, RefusedWhy, Step, StepId};
@@ -40,7 +40,8 @@ pub struct Paxos<M: StateMachine> {
     leader: Leader,
     follower: Follower,
     lag: Lag,
-    leadership: Leadership,
+    /// This node's clients use and feed the same hint.
+    pub leadership: Leadership,
     read_index: ReadIndex<M::Reader>,
     source: FetchSource,
     comparison: Comparison,
@@ -426,28 +427,6 @@ impl<M: StateMachine> Paxos<M> {
         leader.filter(|it| *it != cx.me() && !passed_over.contains(it))
     }
 
-    /// See [`Leadership::hand_back`].
-    pub fn hand_back(&mut self, cx: &Context, id: JournalId) -> Option<MemberId> {
-        self.leadership.hand_back(cx, id)
-    }
-
-    /// Whether this node leads a journal, or would be asked to.
-    pub fn is_expected_leader(&self, cx: &Context, id: JournalId) -> bool {
-        self.leadership.expected_leader(cx, id) == Some(cx.me())
-    }
-
-    /// See [`Leadership::nudge`].
-    pub fn nudge(&self, cx: &mut Context, id: JournalId, through: u64) {
-        self.leadership.nudge(cx, id, through);
-    }
-
-    /// A heartbeat says that its sender leads a journal. The next one comes at `until`.
-    pub fn on_leader_heartbeat(&mut self, cx: &Context, id: JournalId, from: MemberId, until: Micros) {
-        if cx.store.journal(id).state.promised.member == from.0 {
-            self.leadership.note_leader(id, from, until);
-        }
-    }
-
     // --- following ---
 
     /// A peer knows that a step is committed. It has usually applied the step, and can be fetched from. A
@@ -824,10 +803,10 @@ impl<M: StateMachine> Paxos<M> {
     /// So a node that is far behind waits longer, for no request waits for it.
     pub fn check_source(&mut self, cx: &mut Context, machine: &mut M, op: OpId) {
         if let Some((id, source)) = self.follower.fetches().get(op)
-            && cx.transport.is_silent(source, id.partition)
+            && let health @ (Health::Silent | Health::Gone) = cx.transport.health(source, id.partition)
             && (!self.lag.is_far_behind(cx, id)
-                || cx.transport.is_gone(source, id.partition)
-                || self.follower.fetches().is_overdue(op, cx.now().mono))
+                || health == Health::Gone
+                || self.follower.fetches().is_overdue(cx, op))
         {
             self.give_up_fetch(cx, machine, id, false);
         }

@@ -1,7 +1,7 @@
 //! What Paxos tells the rest of the journal. Requests, their results and their clients are all behind this.
 
 use super::proposal::Committed;
-use crate::base::{MemberId, Micros};
+use crate::base::MemberId;
 use crate::data::client::Requester;
 use crate::data::context::Context;
 use crate::data::store::JournalId;
@@ -51,9 +51,6 @@ pub trait StateMachine {
 
 /// A read that waits for its read index.
 pub trait Reader {
-    /// Returns when its client gives up.
-    fn deadline(&self) -> Option<Micros>;
-
     /// Returns its first key, which is prefetched and traced.
     fn key(&self) -> Option<&Bytes>;
 

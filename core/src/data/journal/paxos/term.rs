@@ -12,7 +12,7 @@
 //! Two further phases lie between `Ready` and `Accepting`, for steps that take a while to make: `Building`
 //! and `Importing`. They cast no votes.
 
-use super::owners::{electorate, is_answering, is_heard, is_sole_owner};
+use super::owners::{electorate, is_answering, is_sole_owner};
 use super::progress::Progress;
 use super::proposal::{Committed, Proposal};
 use super::reply_to::ReplyTo;
@@ -21,6 +21,7 @@ use crate::base::{Bug, Epoch, MemberId, Members, Micros};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::timers::transfer_time;
+use crate::data::transport::Health;
 use crate::message::{Ballot, JournalMessage as Message, OpId, RefusedWhy, Step, StepId, Votes};
 use crate::quorum::Electorate;
 use alloc::vec::Vec;
@@ -345,7 +346,8 @@ impl Term {
 
     /// Whether gossip too says that a majority is up.
     pub fn is_sure_of_majority(&self, cx: &Context) -> bool {
-        self.acceptors.is_decided(|it| is_heard(cx, it, self.id.partition) && is_answering(cx, self.id, it))
+        let is_suspected = |it| cx.transport.health(it, self.id.partition) == Health::Suspected;
+        self.acceptors.is_decided(|it| is_answering(cx, self.id, it) && !is_suspected(it))
     }
 
     /// Whether refusals leave it without a majority in this phase.

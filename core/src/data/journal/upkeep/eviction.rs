@@ -6,6 +6,7 @@ use crate::base::{Order, Random};
 use crate::data::context::Context;
 use crate::data::journal::clock::time_of;
 use crate::data::store::JournalId;
+use crate::data::transport::Room;
 use crate::ring::{CacheLimits, EvictionPolicy};
 use crate::value::{Eviction, Totals};
 use alloc::vec::Vec;
@@ -114,5 +115,5 @@ pub fn plan(
 fn can_give_expiries(cx: &Context, id: JournalId) -> bool {
     let owners = &cx.partition(id.partition).owners;
     time_of(cx, id.partition).agreed_ms.is_some()
-        && !owners.iter().any(|it| cx.peers.is_full(*it, cx.now().mono))
+        && !owners.iter().any(|it| cx.peers.room(*it, cx.now().mono) == Room::Full)
 }

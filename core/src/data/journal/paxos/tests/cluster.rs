@@ -321,10 +321,6 @@ impl StateMachine for Log {
 }
 
 impl Reader for Read {
-    fn deadline(&self) -> Option<Micros> {
-        None
-    }
-
     fn key(&self) -> Option<&Bytes> {
         None
     }

@@ -1,10 +1,7 @@
-//! The health of one shard of a peer: whether it owes an answer, and for how long it may say nothing.
-//!
-//! Methods that judge a wait take `now_for_peer`, the present less the round trip to the peer.
+//! What this shard has lately asked of one shard of a peer, and heard from it.
 
 use crate::base::Micros;
 use crate::data::timing::{DEGRADED_GRACE, HEARTBEAT_DELAY_KEPT_FOR, HEARTBEAT_EVERY, SILENT_AFTER};
-use crate::message::OpId;
 
 /// A peer has one microsecond more for each so many bytes that it is sent, or that it has to store at once.
 const BYTES_PER_MICRO: u64 = 32;
@@ -14,8 +11,29 @@ pub fn time_to_store(bytes: usize) -> Micros {
     Micros(bytes as u64 / BYTES_PER_MICRO)
 }
 
+/// Measures the waits for one peer.
+#[derive(Debug, Clone, Copy)]
+pub struct Stopwatch {
+    pub now: Micros,
+    /// The end of this shard's last pause.
+    pub resumed_at: Micros,
+    /// What the distance to the peer adds to a wait.
+    pub trip: Micros,
+}
+
+impl Stopwatch {
+    /// Whether a question from that time is due a heartbeat. A pause does not put heartbeats off.
+    pub fn is_late(self, asked_at: Micros) -> bool {
+        asked_at + self.trip + HEARTBEAT_EVERY <= self.now
+    }
+
+    fn silence_since(self, began: Micros) -> Micros {
+        self.now.since(began.max(self.resumed_at))
+    }
+}
+
 #[derive(Debug, Clone, Default)]
-pub struct Health {
+pub struct Contact {
     /// The time of the oldest question since the peer's last message.
     asked_at: Option<Micros>,
     /// The time of its last message that was not marked as degraded.
@@ -30,7 +48,7 @@ pub struct Health {
     delay_measured_at: Micros,
 }
 
-impl Health {
+impl Contact {
     /// Notes that the peer was sent a question of so many bytes.
     pub fn on_asked(&mut self, now: Micros, is_heartbeat: bool, bytes: usize) {
         if self.asked_at.is_none() {
@@ -51,22 +69,16 @@ impl Health {
         }
     }
 
-    /// Notes an acknowledgement. A heartbeat is named by the time at which it was sent, and 0 names none.
-    pub fn on_heartbeat_ack(&mut self, now: Micros, heartbeat: OpId, busy_ms: u32) {
+    /// Notes an acknowledgement. Without `sent_at` it answers no heartbeat.
+    pub fn on_heartbeat_ack(&mut self, now: Micros, sent_at: Option<Micros>, busy_ms: u32) {
         if busy_ms > 0 {
             self.busy_until = now + Micros::from_millis(u64::from(busy_ms));
             self.excuse_until(self.busy_until);
         }
-        if heartbeat != 0 {
-            self.delay = now.since(Micros(heartbeat) + HEARTBEAT_EVERY).min(HEARTBEAT_DELAY_KEPT_FOR);
+        if let Some(sent_at) = sent_at {
+            self.delay = now.since(sent_at + HEARTBEAT_EVERY).min(HEARTBEAT_DELAY_KEPT_FOR);
             self.delay_measured_at = now;
         }
-    }
-
-    /// Notes that this shard was paused, so the peer's answers may be waiting to be read.
-    pub fn on_own_pause(&mut self, now: Micros, excused_until: Micros) {
-        self.excuse_until(excused_until);
-        self.degraded_since = self.degraded_since.map(|_| now);
     }
 
     pub fn excuse_until(&mut self, until: Micros) {
@@ -77,36 +89,34 @@ impl Health {
         self.asked_at.is_some()
     }
 
-    pub fn is_busy(&self, now: Micros) -> bool {
-        now < self.busy_until
-    }
-
     /// Whether only a heartbeat can tell that the peer is well.
-    pub fn is_in_doubt(&self, now_for_peer: Micros) -> bool {
-        self.asked_at.is_some_and(|at| now_for_peer.since(at) >= HEARTBEAT_EVERY)
-            || self.degraded_since.is_some()
+    pub fn is_in_doubt(&self, watch: Stopwatch) -> bool {
+        self.asked_at.is_some_and(|at| watch.is_late(at)) || self.degraded_since.is_some()
     }
 
-    pub fn is_silent(&self, now: Micros, now_for_peer: Micros) -> bool {
-        self.degraded_since.is_some_and(|since| now_for_peer.since(since) >= DEGRADED_GRACE)
-            || self.overdue_by(now, now_for_peer).is_some()
+    pub fn is_silent(&self, watch: Stopwatch) -> bool {
+        self.degraded_since.is_some_and(|since| watch.silence_since(since) >= DEGRADED_GRACE + watch.trip)
+            || self.overdue_by(watch).is_some()
     }
 
-    pub fn overdue_by(&self, now: Micros, now_for_peer: Micros) -> Option<Micros> {
-        let waited = now_for_peer.since(self.asked_at?.max(self.excused_until));
-        let limit = self.silence_max(now);
+    pub fn overdue_by(&self, watch: Stopwatch) -> Option<Micros> {
+        let (waited, limit) =
+            (watch.silence_since(self.asked_at?.max(self.excused_until)), self.patience(watch));
         (waited >= limit).then(|| waited - limit)
     }
 
     /// Returns for how long the peer may owe an answer and say nothing.
-    pub fn silence_max(&self, now: Micros) -> Micros {
-        let is_fresh = now < self.delay_measured_at + HEARTBEAT_DELAY_KEPT_FOR;
-        SILENT_AFTER + Micros(if is_fresh { 2 * self.delay.0 } else { 0 })
+    pub fn patience(&self, watch: Stopwatch) -> Micros {
+        SILENT_AFTER + watch.trip + self.queue_time(watch.now)
     }
 
     /// Returns when the peer was last heard. A busy peer counts as heard until its work is over, and one
     /// behind a long queue for as long as that queue may delay it.
     pub fn heard_at(&self, now: Micros) -> Micros {
-        (self.heard_at + (self.silence_max(now) - SILENT_AFTER)).max(self.busy_until).min(now)
+        (self.heard_at + self.queue_time(now)).max(self.busy_until).min(now)
+    }
+
+    fn queue_time(&self, now: Micros) -> Micros {
+        Micros(if now < self.delay_measured_at + HEARTBEAT_DELAY_KEPT_FOR { 2 * self.delay.0 } else { 0 })
     }
 }
