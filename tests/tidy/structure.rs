@@ -17,7 +17,7 @@ const FOLDERS: &[Folder] = &[
         "catch_up client throttle kept io pending timers timing store transport context calls blocked \
          inspect gate available journal registers scan replica repair gc parts shard",
     ),
-    Folder::new("core/src/data/transport", "disk peers contact heartbeat chunks"),
+    Folder::new("core/src/data/transport", "disk peers contact heartbeat window chunks"),
     Folder::new(
         "core/src/data/journal",
         "paxos schedule clock caller responder upkeep execute inbox client reads migrate waiters feed parts",

@@ -1,10 +1,12 @@
-//! Sends a large message in chunks, so that gossip and the votes of other journals pass between them.
+//! Sends a large message in chunks, so that gossip and the votes of other journals pass between them. Each
+//! chunk and each acknowledgement is a sign of life, so a message may take as long as its link needs.
 //!
 //! Each peer gets one such message at a time, and acknowledges its bytes. Later messages about the same
 //! journal wait behind it. Otherwise the peer would hear of a commit before it has the step, and fetch the
 //! step too. Only requests keep an order of their own, so that a peer that lags can decline them in time.
 //! Chunks count as lost only if a later heartbeat is acknowledged before they are.
 
+use super::window::{CHUNK_COUNT_MAX, Window};
 use crate::base::{BTreeMap, BTreeSet, Micros, PartitionId, Reader};
 use crate::data::store::JournalId;
 use crate::data::timing::INCOMING_CHUNKS_KEPT_FOR;
@@ -12,23 +14,15 @@ use crate::message::{JournalMessage as Message, JournalPacket, OpId};
 use crate::value::{ANSWER_BYTES_MAX, REQUEST_BYTES_MAX};
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
+use core::ops::Range;
 
-/// A message goes whole unless it would have more chunks than this.
-const WHOLE_COUNT_MAX: usize = 4;
-/// Most chunks that are not acknowledged.
-pub const WINDOW_COUNT: usize = 16;
-/// A page of up to so many chunks goes at once. Its receiver has chosen a size that the link passes quickly.
-const PAGE_COUNT_MAX: usize = 80;
 /// The largest message: a step with its answers, or a request with its scripts.
 const MESSAGE_BYTES_MAX: usize = REQUEST_BYTES_MAX as usize + ANSWER_BYTES_MAX as usize;
 /// Beyond these limits of one queue, a message is dropped as if the network had lost it.
 const QUEUED_BYTES_MAX: usize = 128 << 20;
 const QUEUED_COUNT_MAX: usize = 4_096;
-
-/// Whether a message of that weight goes in chunks.
-pub fn is_large(weight: usize, chunk_bytes: usize) -> bool {
-    weight > chunk_bytes.saturating_mul(WHOLE_COUNT_MAX)
-}
+/// A peer with so many windows in its queue does not keep up.
+const LAGGING_COUNT: usize = 16;
 
 /// Messages that keep their order: those of one journal that are about requests, or all its others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,8 +39,9 @@ impl Flow {
 }
 
 /// The messages that wait to go to one peer.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct Outgoing {
+    pub window: Window,
     /// Each message has its weight beside it. The first one is being sent.
     queue: VecDeque<(PartitionId, JournalPacket, usize)>,
     queued_bytes: usize,
@@ -56,13 +51,16 @@ pub struct Outgoing {
 }
 
 /// The progress of the message that is being sent in chunks.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 struct Transfer {
     name: OpId,
     parts: [Bytes; 2],
     sent: usize,
     /// The offset of the last acknowledgement. It goes back if the peer has restarted.
     acked: usize,
+    /// The offsets of the last flight, and when its first chunk was acknowledged.
+    flight: Range<usize>,
+    first_ack_at: Option<Micros>,
     /// A heartbeat without an answer, and how many bytes were sent before it.
     heartbeat: Option<(OpId, usize)>,
 }
@@ -78,18 +76,23 @@ pub enum Next {
     Whole(PartitionId, JournalPacket),
     /// The peer has all chunks of a message, so the next message has its turn.
     Delivered,
-    /// The queue is empty, or the window is full.
+    /// The queue is empty, or a flight is on its way.
     Wait,
 }
 
 impl Outgoing {
+    pub fn new(window: Window) -> Outgoing {
+        Outgoing { window, queue: VecDeque::new(), queued_bytes: 0, flows: BTreeSet::new(), transfer: None }
+    }
+
     pub fn is_busy(&self) -> bool {
         !self.queue.is_empty()
     }
 
-    /// Whether a message has to wait behind the queue.
-    pub fn holds(&self, partition: PartitionId, packet: &JournalPacket) -> bool {
-        !self.flows.is_empty() && self.flows.contains(&Flow::of(partition, packet))
+    /// Whether a message has to go through the queue.
+    pub fn takes(&self, partition: PartitionId, packet: &JournalPacket, weight: usize) -> bool {
+        self.window.splits(weight)
+            || (!self.flows.is_empty() && self.flows.contains(&Flow::of(partition, packet)))
     }
 
     pub fn ops(&self) -> impl Iterator<Item = OpId> {
@@ -98,6 +101,11 @@ impl Outgoing {
 
     /// Queues a message. Returns `false` if the queue is full.
     pub fn push(&mut self, partition: PartitionId, packet: JournalPacket, weight: usize) -> bool {
+        if matches!(packet.message, Message::Accept { .. })
+            && self.queued_bytes > LAGGING_COUNT * self.window.bytes()
+        {
+            self.drop_steps(JournalId { partition, keyspace: packet.keyspace });
+        }
         let has_room = self.queued_bytes < QUEUED_BYTES_MAX && self.queue.len() < QUEUED_COUNT_MAX;
         if has_room {
             self.queued_bytes += weight;
@@ -110,8 +118,9 @@ impl Outgoing {
         has_room
     }
 
-    /// Drops the proposals and commits of a journal that have not begun to go.
-    pub fn drop_steps(&mut self, id: JournalId) {
+    /// Drops the proposals and commits of a journal that have not begun to go. They would hold up the vote
+    /// on a new step, and the peer can fetch them later.
+    fn drop_steps(&mut self, id: JournalId) {
         let mut is_begun = self.transfer.is_some();
         self.queue.retain(|(partition, packet, weight)| {
             let is_step = (*partition, packet.keyspace) == (id.partition, id.keyspace)
@@ -123,25 +132,24 @@ impl Outgoing {
     }
 
     /// Takes what can be sent next. If that begins a transfer, the transfer gets the `name`.
-    pub fn next(&mut self, name: OpId, chunk_bytes: usize) -> Next {
+    pub fn next(&mut self, name: OpId) -> Next {
         let Some((partition, packet, weight)) = self.queue.front() else {
             self.flows.clear();
             return Next::Wait;
         };
-        if is_large(*weight, chunk_bytes) {
-            let new = || Transfer { name, parts: packet.to_parts(), sent: 0, acked: 0, heartbeat: None };
-            let Transfer { name, parts: [head, tail], sent, acked, .. } =
-                self.transfer.get_or_insert_with(new);
+        if self.transfer.is_some() || self.window.splits(*weight) {
+            let Transfer { name, parts: [head, tail], sent, acked, flight, first_ack_at, .. } = self
+                .transfer
+                .get_or_insert_with(|| Transfer { name, parts: packet.to_parts(), ..Transfer::default() });
             let (offset, total) = (*sent, head.len() + tail.len());
             if *acked < total {
-                let is_page = matches!(packet.message, Message::Page(..));
-                let window = match is_page && total <= PAGE_COUNT_MAX * chunk_bytes {
-                    true => total,
-                    false => WINDOW_COUNT * chunk_bytes,
-                };
-                if offset >= total.min(*acked + window) {
+                if *acked >= flight.end {
+                    (*flight, *first_ack_at) = (offset..total.min(offset + self.window.bytes()), None);
+                }
+                if offset >= flight.end {
                     return Next::Wait;
                 }
+                let chunk_bytes = self.window.chunk_bytes().min(flight.end - offset);
                 let (part, from) =
                     if offset < head.len() { (&*head, offset) } else { (&*tail, offset - head.len()) };
                 let bytes = part.slice(from..part.len().min(from + chunk_bytes));
@@ -157,9 +165,15 @@ impl Outgoing {
 
     /// Notes that the peer has all bytes before an offset. Returns whether that is about the present
     /// transfer.
-    pub fn on_ack(&mut self, name: OpId, through: usize) -> bool {
+    pub fn on_ack(&mut self, now: Micros, name: OpId, through: usize) -> bool {
         let Some(transfer) = self.transfer.as_mut().filter(|it| it.name == name) else { return false };
         (transfer.acked, transfer.sent) = (through, transfer.sent.max(through));
+        if through > transfer.flight.start && !transfer.flight.is_empty() {
+            let first_ack_at = *transfer.first_ack_at.get_or_insert(now);
+            if through >= transfer.flight.end {
+                self.window.on_flight(core::mem::take(&mut transfer.flight).len(), now.since(first_ack_at));
+            }
+        }
         true
     }
 
@@ -176,7 +190,7 @@ impl Outgoing {
         let answered = transfer.heartbeat.take_if(|(name, _)| *name <= heartbeat);
         let is_lost = answered.is_some_and(|(_, sent_before)| transfer.acked < sent_before);
         if is_lost {
-            transfer.sent = transfer.acked;
+            (transfer.sent, transfer.flight) = (transfer.acked, 0..0);
         }
         is_lost
     }
@@ -224,13 +238,15 @@ impl Incoming {
             *self = Incoming { name, bytes: Vec::with_capacity(total), ..Incoming::default() };
         }
         self.heard_at = now;
-        if offset == self.through || (offset > self.through && self.early.len() < PAGE_COUNT_MAX) {
+        if offset == self.through || (offset > self.through && self.early.len() < CHUNK_COUNT_MAX) {
             self.early.insert(offset, chunk);
         }
         while let Some(chunk) = self.early.remove(&self.through) {
             self.bytes.extend_from_slice(&chunk);
             self.through += chunk.len();
         }
+        // Chunks that are sent again may have other bounds.
+        self.early.retain(|offset, _| *offset > self.through);
         let whole = (self.bytes.len() == total).then(|| Bytes::from(core::mem::take(&mut self.bytes)));
         let decode = |whole: Bytes| JournalPacket::decode(&mut Reader::within(Some(&whole), &whole)).ok();
         Some((self.through, whole.and_then(decode)))

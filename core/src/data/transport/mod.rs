@@ -19,6 +19,7 @@ mod heartbeat;
 mod peers;
 #[cfg(test)]
 mod tests;
+mod window;
 
 pub use disk::DiskWait;
 pub use heartbeat::{Outstanding, heartbeat_pause};
@@ -38,6 +39,7 @@ use chunks::{Incoming, Next, Outgoing};
 use contact::{Contact, Stopwatch, time_to_store};
 use disk::DiskHealth;
 use heartbeat::Heartbeats;
+use window::Window;
 
 /// One shard of a peer: its member, and the lowest partition that it shares with this shard. A shard may
 /// stall alone, so each is judged by itself.
@@ -84,7 +86,7 @@ pub struct Transport {
     outputs: VecDeque<Output>,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 struct Link {
     contact: Contact,
     heartbeats: Heartbeats,
@@ -168,7 +170,12 @@ impl Transport {
     }
 
     fn link_mut(&mut self, lane: Lane) -> &mut Link {
-        self.links.entry(lane).or_default()
+        self.links.entry(lane).or_insert_with(|| Link {
+            contact: Contact::default(),
+            heartbeats: Heartbeats::default(),
+            outgoing: Outgoing::new(Window::new(self.chunk_bytes)),
+            incoming: Incoming::default(),
+        })
     }
 
     // --- the health of peers ---
@@ -274,18 +281,12 @@ impl Transport {
         ops: &mut OpIds,
     ) -> Option<JournalPacket> {
         let (lane, weight) = (self.lane(to, partition), packet.weight());
-        let (id, is_large) =
-            (JournalId { partition, keyspace: packet.keyspace }, chunks::is_large(weight, self.chunk_bytes));
         let outgoing = self.prepare(lane, &mut packet, weight);
         let is_own = matches!(packet.message, Message::Heartbeat(_) | Message::HeartbeatAck { .. });
-        if is_own || !(is_large || outgoing.holds(partition, &packet)) {
+        if is_own || !outgoing.takes(partition, &packet, weight) {
             return Some(packet);
         }
-        // A peer that returns fetches the steps that it has missed. In the queue they would hold up all else.
-        if matches!(packet.message, Message::Accept { .. }) && self.health(to, partition) >= Health::Silent {
-            self.link_mut(lane).outgoing.drop_steps(id);
-        }
-        if self.link_mut(lane).outgoing.push(partition, packet, weight) {
+        if outgoing.push(partition, packet, weight) {
             self.send_chunks(lane, ops);
         }
         None
@@ -319,9 +320,8 @@ impl Transport {
 
     /// Sends as much of a lane's queue as its window allows.
     fn send_chunks(&mut self, lane: Lane, ops: &mut OpIds) {
-        let chunk_bytes = self.chunk_bytes;
         loop {
-            match self.link_mut(lane).outgoing.next(ops.next(), chunk_bytes) {
+            match self.link_mut(lane).outgoing.next(ops.next()) {
                 Next::Chunk { partition, name, chunk } => {
                     self.send_at_once(lane.0, JournalId { partition, keyspace: KeyspaceId(0) }, name, chunk);
                 }
@@ -393,7 +393,7 @@ impl Transport {
 
     fn on_chunk_ack(&mut self, lane: Lane, name: OpId, through: usize, ops: &mut OpIds) {
         let (now, link) = (self.now, self.link_mut(lane));
-        if link.outgoing.on_ack(name, through) {
+        if link.outgoing.on_ack(now, name, through) {
             // With the last chunk the peer has all of them to store.
             link.contact.excuse_until(now + time_to_store(through));
             self.send_chunks(lane, ops);
@@ -453,13 +453,16 @@ impl Transport {
         }
         let (now, watch, link) = (self.now, self.stopwatch(member), &self.links[&lane]);
         let is_in_doubt = link.contact.is_in_doubt(watch) || link.outgoing.is_busy();
-        let is_lost = link.contact.overdue_by(watch).is_some_and(|by| by >= OUTGOING_CHUNKS_KEPT_FOR);
+        let overdue_by = link.contact.overdue_by(watch);
         if is_in_doubt || link.contact.is_owing() || link.incoming.is_busy() {
             self.tick_soon();
         }
         let link = self.link_mut(lane);
-        if is_lost {
-            link.outgoing = Outgoing::default();
+        if let Some(overdue_by) = overdue_by {
+            link.outgoing.window.reset();
+            if overdue_by >= OUTGOING_CHUNKS_KEPT_FOR {
+                link.outgoing = Outgoing::new(link.outgoing.window);
+            }
         }
         link.incoming.forget_old(now);
         if (is_in_doubt || !outstanding.is_empty()) && link.heartbeats.is_due(now) {
