@@ -74,6 +74,15 @@ enum State {
     Closing { stream: Stream, since: Micros },
 }
 
+/// What a link carries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// The messages of the core. These links show who can be reached, and log why not.
+    Messages,
+    /// Broadcasts have no window, so votes and probes must not wait behind them.
+    Broadcasts,
+}
+
 /// An outgoing connection to one peer address.
 pub struct Link {
     /// host:port.
@@ -84,6 +93,7 @@ pub struct Link {
     pub used_at: Micros,
     /// Listed for writing at the end of the turn.
     pub is_dirty: bool,
+    purpose: Purpose,
     state: State,
     me: Arc<Greeting>,
     /// The store of the expected member.
@@ -130,12 +140,13 @@ pub enum Change {
 
 impl Link {
     /// A link to be connected at once.
-    pub fn new(address: String, now: Micros, me: Arc<Greeting>) -> Link {
+    pub fn new(address: String, now: Micros, me: Arc<Greeting>, purpose: Purpose) -> Link {
         Link {
             address,
             expected: None,
             used_at: now,
             is_dirty: false,
+            purpose,
             state: State::Idle { retry_at: now },
             me,
             store: None,
@@ -385,7 +396,7 @@ impl Link {
         }
     }
     fn complain(&mut self, why: &str) {
-        if self.complaint != why {
+        if self.complaint != why && self.purpose == Purpose::Messages {
             tracing::warn!("peer {}: {why}", self.address);
             self.complaint = why.to_owned();
         }
@@ -545,7 +556,9 @@ impl Link {
             if store != self.store || location.advertised != self.address {
                 return Err(OTHER_NODE.into());
             }
-            tracing::info!("peer {} is not reached by that name, but at {detour}", self.address);
+            if self.purpose == Purpose::Messages {
+                tracing::info!("peer {} is not reached by that name, but at {detour}", self.address);
+            }
             change = self.greeted(now, view);
         }
         self.process = Some(location.process);

@@ -1,9 +1,9 @@
-//! All outgoing connections of one data thread, by address and by member. [`Links`] keeps one for each other member of
-//! the view, and reports to control when a member's connection comes up or breaks.
+//! The outgoing connections of one data thread for one purpose, by address and by member. [`Links`] keeps one for each
+//! other member of the view, and reports to control when a member's connection comes up or breaks.
 
-use super::link::{Change, Link};
+use super::link::{Change, Link, Purpose};
 use super::note::Note;
-use super::{Broadcast, Greeting};
+use super::{Broadcast, Greeting, Reach};
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Greeted;
 use kvorum_core::message::{ControlMessage, PeerMessage};
@@ -28,6 +28,7 @@ pub struct LinkEvent {
 /// The outgoing connections of one data thread.
 pub struct Links {
     me: Arc<Greeting>,
+    purpose: Purpose,
     /// The version of the address book that the links follow.
     book_version: u64,
     links: Vec<Option<Link>>,
@@ -39,14 +40,19 @@ pub struct Links {
     dirty: Vec<usize>,
     events: Vec<LinkEvent>,
     /// Turns a link's place into its token.
-    token: fn(usize) -> Token,
+    token: fn(Purpose, usize) -> Token,
 }
 
 impl Links {
     /// No links yet.
-    pub fn new(me: Greeting, token: fn(usize) -> Token) -> Links {
+    pub fn new(mut me: Greeting, purpose: Purpose, token: fn(Purpose, usize) -> Token) -> Links {
+        if purpose == Purpose::Broadcasts {
+            // They must not count as connections over which a member hears this node.
+            me.reach = Reach::default();
+        }
         Links {
             me: Arc::new(me),
+            purpose,
             book_version: 0,
             links: Vec::new(),
             by_address: HashMap::new(),
@@ -70,7 +76,7 @@ impl Links {
             return *place;
         }
         let place = self.links.iter().position(Option::is_none).unwrap_or(self.links.len());
-        let link = Some(Link::new(address.to_owned(), now, self.me.clone()));
+        let link = Some(Link::new(address.to_owned(), now, self.me.clone(), self.purpose));
         match self.links.get_mut(place) {
             Some(free) => *free = link,
             None => self.links.push(link),
@@ -174,7 +180,7 @@ impl Links {
         }
     }
     fn note(&mut self, place: usize, change: Change) {
-        let Some(link) = &self.links[place] else { return };
+        let (Some(link), Purpose::Messages) = (&self.links[place], self.purpose) else { return };
         if let (Some(member), Change::Up | Change::Down) = (link.expected, change) {
             self.events.push(LinkEvent { member, up: link.answered().filter(|_| change == Change::Up) });
         }
@@ -233,7 +239,7 @@ impl Links {
         }
     }
     fn connect(&mut self, now: Micros, place: usize, addresses: Vec<SocketAddr>, registry: &Registry) {
-        let token = (self.token)(place);
+        let token = (self.token)(self.purpose, place);
         let Some(link) = &mut self.links[place] else { return };
         let is_begun = link.connect(now, addresses).is_some_and(|stream| {
             stream.register(registry, token, Interest::READABLE | Interest::WRITABLE).is_ok()

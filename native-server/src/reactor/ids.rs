@@ -1,6 +1,7 @@
 //! Ids of requests to shards. An id says which thread made the request, and which connection or task waits for the
 //! reply. Tokens say in the same way which socket an event is for.
 
+use crate::peer::Purpose;
 use kvorum_core::data::RequestId;
 use mio::Token;
 
@@ -83,7 +84,7 @@ pub enum Source {
     Waker,
     Listener(Port),
     Client(u32),
-    Link(usize),
+    Link(Purpose, usize),
     Inbound(usize),
 }
 
@@ -103,7 +104,7 @@ impl Source {
             Source::Listener(port) => (port as usize) << 2,
             Source::Waker => 4 << 2,
             Source::Client(place) => (place as usize) << 2 | 1,
-            Source::Link(place) => place << 2 | 2,
+            Source::Link(purpose, place) => place << 3 | (purpose as usize) << 2 | 2,
             Source::Inbound(place) => place << 2 | 3,
         })
     }
@@ -111,7 +112,8 @@ impl Source {
     pub fn of(token: Token) -> Source {
         match (token.0 & 3, token.0 >> 2) {
             (1, place) => Source::Client(place as u32),
-            (2, place) => Source::Link(place),
+            (2, place) if place & 1 == 0 => Source::Link(Purpose::Messages, place >> 1),
+            (2, place) => Source::Link(Purpose::Broadcasts, place >> 1),
             (3, place) => Source::Inbound(place),
             (_, 0) => Source::Listener(Port::Clients),
             (_, 1) => Source::Listener(Port::Plain),

@@ -10,7 +10,7 @@ use super::shared::bump;
 use super::work_list::WorkList;
 use crate::access::Port;
 use crate::keepalive::keep_alive;
-use crate::peer::{Broadcast, Greeting, Inbound, Links, Refusal};
+use crate::peer::{Broadcast, Greeting, Inbound, Links, Purpose, Refusal};
 use crate::stream::Stream;
 use kvorum_core::base::trace::{Kind, Trace, split};
 use kvorum_core::base::{MemberId, Micros};
@@ -20,6 +20,7 @@ use kvorum_core::message::{ControlMessage, PeerMessage};
 use kvorum_core::node::{Addressee, addressee};
 use mio::Interest;
 use slab::Slab;
+use std::collections::BTreeSet;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,6 +28,7 @@ use std::time::Duration;
 
 pub struct Peers {
     links: Links,
+    broadcasts: Links,
     /// When the links' timers are due.
     links_due: Micros,
     inbounds: Slab<Inbound>,
@@ -40,8 +42,10 @@ pub struct Peers {
 
 impl Peers {
     pub fn new(me: Greeting) -> Peers {
+        let token = |purpose, place| Source::Link(purpose, place).token();
         Peers {
-            links: Links::new(me, |place| Source::Link(place).token()),
+            links: Links::new(me.clone(), Purpose::Messages, token),
+            broadcasts: Links::new(me, Purpose::Broadcasts, token),
             links_due: Micros(0),
             inbounds: Slab::new(),
             readable: WorkList::default(),
@@ -55,7 +59,7 @@ impl Peers {
     pub fn start(&mut self, cx: &Context<'_>) {
         *self = Peers::new(Greeting { store: cx.shared.settings.store(), ..self.links.me().clone() });
         if cx.shared.was_member.load(Ordering::Relaxed) {
-            self.links.on_restart(cx.now.mono);
+            self.broadcasts.on_restart(cx.now.mono);
         }
         self.on_view(cx);
     }
@@ -63,6 +67,7 @@ impl Peers {
     pub fn on_view(&mut self, cx: &Context<'_>) {
         if let Some(view) = &cx.view {
             self.links.set_view(cx.now.mono, view);
+            self.broadcasts.set_view(cx.now.mono, view);
             self.trace.set_node(u32::from(view.me.0));
             self.links_due = Micros(0);
             if cx.thread == 0 {
@@ -170,26 +175,31 @@ impl Peers {
         }
     }
 
-    pub fn on_link_event(&mut self, cx: &mut Context<'_>, place: usize) {
-        self.links.ready(cx.now.mono, place, cx.view.as_deref(), &mut cx.scratch);
+    pub fn on_link_event(&mut self, cx: &mut Context<'_>, purpose: Purpose, place: usize) {
+        let links = if purpose == Purpose::Messages { &mut self.links } else { &mut self.broadcasts };
+        links.ready(cx.now.mono, place, cx.view.as_deref(), &mut cx.scratch);
         self.links_due = Micros(0);
     }
 
     pub fn on_resolved(&mut self, cx: &Context<'_>, address: &str, found: Vec<SocketAddr>) {
-        self.links.resolved(cx.now.mono, address, found, cx.poll.registry());
+        self.links.resolved(cx.now.mono, address, found.clone(), cx.poll.registry());
+        self.broadcasts.resolved(cx.now.mono, address, found, cx.poll.registry());
         self.links_due = Micros(0);
     }
 
     /// Runs the timers of the links, if they are due.
     pub fn wake_links(&mut self, cx: &Context<'_>) {
-        if self.links.has_new_addresses() {
+        if self.links.has_new_addresses() || self.broadcasts.has_new_addresses() {
             // The links of the other threads need the new addresses too.
             cx.shared.mailboxes.iter().for_each(Mailbox::notify);
         } else if cx.now.mono < self.links_due {
             return;
         }
-        self.links.wake(cx.now.mono, cx.poll.registry()).into_iter().for_each(|address| resolve(cx, address));
-        self.links_due = self.links.wake_at().unwrap_or(Micros(u64::MAX));
+        let mut unresolved = self.links.wake(cx.now.mono, cx.poll.registry());
+        unresolved.extend(self.broadcasts.wake(cx.now.mono, cx.poll.registry()));
+        unresolved.into_iter().collect::<BTreeSet<_>>().into_iter().for_each(|address| resolve(cx, address));
+        let due = self.links.wake_at().into_iter().chain(self.broadcasts.wake_at()).min();
+        self.links_due = due.unwrap_or(Micros(u64::MAX));
     }
 
     /// Tells control of links that went down. Only its own thread also reports those that came up.
@@ -250,14 +260,15 @@ impl Peers {
         cx.publishing
             .take_queued()
             .into_iter()
-            .for_each(|broadcast| self.links.broadcast(cx.now.mono, broadcast));
-        self.links.flush(cx.now.mono, cx.view.as_deref());
-        self.links.backlog_bytes(cx.now.mono)
+            .for_each(|broadcast| self.broadcasts.broadcast(cx.now.mono, broadcast));
+        self.broadcasts.flush(cx.now.mono, cx.view.as_deref());
+        self.broadcasts.backlog_bytes(cx.now.mono)
     }
 
     /// Writes to the links, and publishes the trace of this turn.
     pub fn flush(&mut self, cx: &Context<'_>) {
         self.links.flush(cx.now.mono, cx.view.as_deref());
+        self.broadcasts.flush(cx.now.mono, cx.view.as_deref());
         let words = self.trace.take();
         if cx.shared.is_listened_to() {
             cx.shared.publish_trace(words);

@@ -239,7 +239,7 @@ impl<'a> DataThread<'a> {
                     self.route_task_events();
                 }
             }
-            Source::Link(place) => self.peers.on_link_event(&mut self.cx, place),
+            Source::Link(purpose, place) => self.peers.on_link_event(&mut self.cx, purpose, place),
             Source::Inbound(place) => self.peers.on_inbound_event(&mut self.cx, place),
             Source::Listener(port) => self.accept(port),
             Source::Waker => {}
