@@ -14,7 +14,6 @@ pub mod keys;
 pub mod load;
 pub mod wait;
 
-pub mod burst;
 pub mod dataset;
 pub mod folders;
 pub mod network;

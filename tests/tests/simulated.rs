@@ -1,9 +1,14 @@
 //! Simulated scenes that are on the list of known faults, which takes only integration tests.
 
 use kvorum_core::sim::{Action, Checker, Profile, Script, Strain, run};
-use kvorum_tests::burst::is_single_burst;
 
-/// About a third of these runs show the fault, so some do wherever a change of the core moves the seeds.
+fn is_single_burst(script: &Script) -> bool {
+    let actions = || script.lines.iter().map(|line| &line.action);
+    actions().any(|action| *action == Action::Strain(Strain::Single))
+        && actions().any(|action| matches!(action, Action::Strain(Strain::Burst(_))))
+}
+
+/// A third of these runs fail if a message goes whole that the link needs long for.
 #[test]
 fn a_burst_in_a_single_keyspace_is_answered_in_time() {
     let slow = Profile::named("slow").expect("a profile keeps its name");

@@ -5,7 +5,6 @@ use kvorum_core::ring::Mode;
 use kvorum_core::sim::{
     Check, Checker, Counts, Options, Profile, Script, digest_of, run_counted, run_counted_twice,
 };
-use kvorum_tests::burst::is_known_fault;
 use std::ops::Range;
 use std::time::Instant;
 
@@ -66,10 +65,7 @@ pub fn soak(range: Range<u64>, words: &[&str]) -> Result<bool, String> {
         let is_repeated = (number - range.start).is_multiple_of(twice_every);
         let run = if is_repeated { run_counted_twice } else { run_counted };
         let promises_reads = options.mode == Mode::Available && options.r + options.w > options.n;
-        let (mut report, counts) = run(Options { judged_by, ..options }, script.clone());
-        for known in report.violations.extract_if(.., |it| is_known_fault(&script, it)) {
-            println!("KNOWN FAULT in {flags}: {known}");
-        }
+        let (report, counts) = run(Options { judged_by, ..options }, script);
         if let Some(violation) = report.violations.first() {
             println!("seed {}: {violation}\n  repeat with: kvorum sim {flags}", report.seed);
         }
