@@ -1,6 +1,5 @@
 //! Two transports and the link between them. Each test moves the packets and the time by hand.
 
-use super::chunks::WINDOW_COUNT;
 use super::*;
 use crate::data::timing::{DEGRADED_GRACE, INCOMING_CHUNKS_KEPT_FOR};
 use crate::message::{Step, StepId, StepParts};
@@ -213,12 +212,38 @@ fn a_peer_that_has_announced_large_work_may_say_nothing_for_that_long() {
 fn a_large_message_goes_in_a_window_of_chunks_and_only_its_own_journal_waits() {
     let [mut a, mut b] = ends();
     let window = a.send(JOURNAL, 7, large(100));
-    assert_eq!(window.len(), WINDOW_COUNT + 1, "the short head leaves room for the start of one more chunk");
+    assert_eq!(window.len(), 8 + 1, "the short head leaves room for the start of one more chunk");
     assert_eq!(a.send(JOURNAL, 8, notice()), []);
     assert_eq!(a.send(OTHER_JOURNAL, 9, notice()).len(), 1);
     assert!(a.transport.queued_ops(a.peer, JOURNAL.partition).iter().eq(&[7, 8]));
     assert_eq!(deliver(&mut a, &mut b, window), [large(100), notice()]);
     assert_eq!(a.send(JOURNAL, 10, notice()).len(), 1);
+}
+
+/// Returns the time that each flight of a large message takes on a link of that rate and round trip.
+fn flight_times_ms(bytes_per_ms: usize, trip_ms: u64) -> Vec<usize> {
+    let ([mut a, mut b], mut times) = (ends(), Vec::new());
+    let mut flight = a.send(JOURNAL, 7, large(1_000));
+    while !flight.is_empty() {
+        times.push(flight.iter().map(|(_, packet)| packet.weight()).sum::<usize>() / bytes_per_ms);
+        a.transport.advance(a.transport.now + Micros::from_millis(trip_ms));
+        for chunk in flight {
+            a.transport.advance(a.transport.now + Micros((1_000 * chunk.1.weight() / bytes_per_ms) as u64));
+            b.receive(alloc::vec![chunk]);
+            a.receive(b.sent());
+        }
+        flight = a.sent();
+    }
+    times
+}
+
+#[test]
+fn flights_fit_the_rate_of_their_link_whatever_its_round_trip() {
+    for trip_ms in [0, 300] {
+        let narrow = flight_times_ms(250, trip_ms);
+        assert!(narrow[2..narrow.len() - 1].iter().all(|ms| (30..=50).contains(ms)), "{narrow:?}");
+        assert_eq!(flight_times_ms(100_000, trip_ms).len(), 15, "2 and 8 KiB, and then the largest window");
+    }
 }
 
 #[test]
@@ -231,15 +256,15 @@ fn word_about_a_request_passes_the_other_messages_of_its_journal() {
 #[test]
 fn chunks_may_overtake_each_other_and_come_twice() {
     let [mut a, mut b] = ends();
-    let chunks = a.send(JOURNAL, 7, large(10));
+    let chunks = a.send(JOURNAL, 7, large(7));
     let shuffled = chunks.iter().rev().chain(&chunks).cloned().collect();
-    assert_eq!(deliver(&mut a, &mut b, shuffled), [large(10)]);
+    assert_eq!(deliver(&mut a, &mut b, shuffled), [large(7)]);
 }
 
 #[test]
 fn a_lost_chunk_is_sent_again_after_a_heartbeat_was_acknowledged_and_not_by_a_timer() {
     let [mut a, mut b] = ends();
-    let mut chunks = a.send(JOURNAL, 7, large(10));
+    let mut chunks = a.send(JOURNAL, 7, large(7));
     let (_, lost) = chunks.remove(3);
     assert_eq!(deliver(&mut a, &mut b, chunks), []);
     let outstanding = [Outstanding { to: a.peer, id: JOURNAL, op: 7, attempt: 0 }];
@@ -249,7 +274,7 @@ fn a_lost_chunk_is_sent_again_after_a_heartbeat_was_acknowledged_and_not_by_a_ti
     a.receive(b.acknowledge(&heartbeats));
     let again = a.sent();
     assert_eq!(again[0].1, lost);
-    assert_eq!(deliver(&mut a, &mut b, again), [large(10)]);
+    assert_eq!(deliver(&mut a, &mut b, again), [large(7)]);
 }
 
 #[test]
@@ -276,18 +301,16 @@ fn chunks_that_do_not_fit_their_message_are_ignored() {
 }
 
 #[test]
-fn a_peer_that_was_silent_gets_only_the_first_and_the_last_of_the_steps_that_waited() {
+fn a_peer_that_does_not_keep_up_gets_only_the_first_and_the_last_of_the_steps_that_waited() {
     let [mut a, mut b] = ends();
     let accept = |index| {
-        let answers = alloc::vec![(Actor(0), Hlc(0), Bytes::from(alloc::vec![7; 8 * CHUNK_BYTES]))];
+        let answers = alloc::vec![(Actor(0), Hlc(0), Bytes::from(alloc::vec![7; 80 * CHUNK_BYTES]))];
         let parts = StepParts { id: StepId { index, ..StepId::default() }, answers, ..StepParts::default() };
         let step = Step::new(parts, &WriteSet::default());
         Message::Accept { ballot: step.id.name, step, is_recovered: false, truncate_to: 0 }
     };
     let mut packets = a.send(JOURNAL, 1, accept(1));
     packets.extend(a.send(JOURNAL, 2, accept(2)));
-    a.run(400, &[]);
-    assert!(a.finds_peer_silent());
     packets.extend([3, 4].into_iter().flat_map(|index| a.send(JOURNAL, index, accept(index))));
     assert_eq!(deliver(&mut a, &mut b, packets), [accept(1), accept(4)]);
 }
