@@ -101,6 +101,7 @@ mod moving_in;
 mod network;
 mod shortages;
 mod slow_syncs;
+mod stalls;
 
 mod alerts;
 mod deployment;

@@ -59,3 +59,16 @@ impl Arrivals {
         expired.is_some()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stall_of_the_node_does_not_count_against_its_disk() {
+        let (mut arrivals, at) = (Arrivals::default(), Micros::from_millis);
+        arrivals.on_learned(at(1_000));
+        arrivals.on_stall(at(5_000));
+        assert_eq!([6_999, 7_000].map(|ms| arrivals.is_behind(at(ms))), [false, true]);
+    }
+}

@@ -19,6 +19,7 @@ mod large_steps;
 mod pressure;
 mod registers;
 mod replica;
+mod stalls;
 
 mod anti_entropy;
 mod checkpoint;

@@ -328,13 +328,30 @@ impl World {
     }
     /// A client asks member `at`.
     pub fn ask(&mut self, at: u16, keyspace: u8, op: Op) -> u64 {
+        let request = self.ask_with(at, keyspace, op, |request| request);
+        self.drain(MemberId(at));
+        request
+    }
+
+    /// Hands a member a changed request. Its outputs wait for the next [`World::run`].
+    pub fn ask_with(&mut self, at: u16, keyspace: u8, op: Op, change: impl Fn(Request) -> Request) -> u64 {
         self.next_request += 1;
         let (now, id) = (self.clocks_of(MemberId(at)), RequestId(self.next_request));
-        let request = Request::new(KeyspaceId(keyspace), now.mono, self.patience, op);
+        let request = change(Request::new(KeyspaceId(keyspace), now.mono, self.patience, op));
         self.shard(MemberId(at)).handle(now, Input::Request { id, request });
-        self.drain(MemberId(at));
         id.0
     }
+
+    /// A member takes a request, and stands still for so many milliseconds. Then its timers run first.
+    pub fn ask_and_stall(&mut self, at: u16, op: Op, millis: u64) -> u64 {
+        let request = self.ask_with(at, 0, op, |request| request);
+        self.paused_until.insert(at, self.now + Micros::from_millis(millis + 1));
+        self.run(millis);
+        let now = self.clocks_of(MemberId(at));
+        self.shard(MemberId(at)).handle(now, Input::Wake);
+        request
+    }
+
     /// A key whose first owner is that member.
     pub fn key_owned_by(&self, member: u16) -> String {
         (0..10_000).map(|number| format!("k{number}")).find(|key| self.place(key).1[0] == member).unwrap()

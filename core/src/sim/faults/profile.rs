@@ -153,7 +153,7 @@ impl Profile {
             Source::Hazard(Hazard::Clocks) => &[Sessions, Expiry],
             Source::Hazard(Hazard::Away) => &[LostWrites, Order],
             Source::Hazard(Hazard::OldFolders | Hazard::LostDisks) => &[Salvage, Order],
-            Source::Hazard(Hazard::Slow) => &[Progress],
+            Source::Hazard(Hazard::Slow) => &[Progress, Deliveries],
             Source::Hazard(Hazard::Large) => &[Progress, Readiness],
             Source::Hazard(Hazard::Stalls) => &[Progress, Jobs, Deliveries],
             Source::Hazard(Hazard::Pipelines) => &[Pipelines],
