@@ -121,7 +121,7 @@ pub struct ServerOptions {
     #[arg(long, default_value_t = 900, value_name = "MS", value_parser = clap::value_parser!(u32).range(Tunables::REQUEST_TIME_MS))]
     pub request_time: u32,
     /// Milliseconds of CPU time that a command, transaction or script on strong keys may take. Beyond that all of it is taken back
-    #[arg(long, default_value_t = 5_000, value_name = "MS", value_parser = clap::value_parser!(u32).range(Tunables::TRANSACTION_TIME_MS))]
+    #[arg(long, default_value_t = 20_000, value_name = "MS", value_parser = clap::value_parser!(u32).range(Tunables::TRANSACTION_TIME_MS))]
     pub transaction_time: u32,
     /// Most bytes that a command, transaction or script on strong keys may write: 17M to 64M. By default a quarter of --memory
     #[arg(long, value_parser = step_max, value_name = "BYTES")]

@@ -25,11 +25,8 @@ const DRAIN: Case = Case("node", "backlog.mjs", "drain", 100_000);
 const HUEY: Case = Case(PYTHON, "backlog.py", "huey", 100_000);
 const RQ: Case = Case(PYTHON, "backlog.py", "rq", 200_000);
 
-/// BullMQ removes 100,000 jobs in one script. Whether that fits the default budget depends on the machine's speed.
-const LONG_SCRIPTS: &[&str] = &["--transaction-time", "20000"];
-
-fn start(cluster: Cluster, flags: &[&str], variables: &[(&'static str, String)]) -> Cluster {
-    cluster.start_with(3, flags, |node| {
+fn start(cluster: Cluster, variables: &[(&'static str, String)]) -> Cluster {
+    cluster.start_with(3, &[], |node| {
         (node.request_time_ms, node.has_default_memory) = (None, true);
         node.variables.extend_from_slice(variables);
     })
@@ -48,8 +45,8 @@ fn run(cluster: &Cluster, Case(program, script, name, count): &Case, phase: &str
     say(format!("{name} {phase}, {count} jobs: {:.1} s", began.elapsed().as_secs_f64()));
 }
 
-fn at_full_size(case: Case, flags: &[&str]) {
-    let cluster = start(Cluster::empty(), flags, &[]);
+fn at_full_size(case: Case) {
+    let cluster = start(Cluster::empty(), &[]);
     create_single_keyspace(&cluster);
     run(&cluster, &case, "fill", 2, "");
     run(&cluster, &case, "work", 2, "");
@@ -59,7 +56,7 @@ fn at_full_size(case: Case, flags: &[&str]) {
 fn with_slow_syncs(Case(program, script, name, count): Case) {
     let (case, cluster) = (Case(program, script, name, count / 10), Cluster::empty());
     let syncs = SlowSyncs::build(cluster.root());
-    let cluster = start(cluster, &[], &syncs.variables());
+    let cluster = start(cluster, &syncs.variables());
     run(&cluster, &case, "fill", 1, "{jobs}");
     syncs.switch_on();
     run(&cluster, &case, "work", 1, "{jobs}");
@@ -67,7 +64,7 @@ fn with_slow_syncs(Case(program, script, name, count): Case) {
 
 #[test]
 fn bullmq_runs_the_parent_of_a_flow_last_at_full_size_on_a_quiet_machine() {
-    at_full_size(FLOW, &[]);
+    at_full_size(FLOW);
 }
 
 #[test]
@@ -77,7 +74,7 @@ fn bullmq_runs_the_parent_of_a_flow_last_with_slow_syncs_on_a_quiet_machine() {
 
 #[test]
 fn bullmq_removes_completed_jobs_at_full_size_on_a_quiet_machine() {
-    at_full_size(REMOVE_ON_COMPLETE, LONG_SCRIPTS);
+    at_full_size(REMOVE_ON_COMPLETE);
 }
 
 #[test]
@@ -87,7 +84,7 @@ fn bullmq_removes_completed_jobs_with_slow_syncs_on_a_quiet_machine() {
 
 #[test]
 fn bullmq_drains_a_queue_at_full_size_on_a_quiet_machine() {
-    at_full_size(DRAIN, LONG_SCRIPTS);
+    at_full_size(DRAIN);
 }
 
 #[test]
@@ -97,7 +94,7 @@ fn bullmq_drains_a_queue_with_slow_syncs_on_a_quiet_machine() {
 
 #[test]
 fn huey_gets_all_due_tasks_at_full_size_on_a_quiet_machine() {
-    at_full_size(HUEY, &[]);
+    at_full_size(HUEY);
 }
 
 #[test]
@@ -107,7 +104,7 @@ fn huey_gets_all_due_tasks_with_slow_syncs_on_a_quiet_machine() {
 
 #[test]
 fn rq_cleans_its_registry_at_full_size_on_a_quiet_machine() {
-    at_full_size(RQ, &[]);
+    at_full_size(RQ);
 }
 
 #[test]

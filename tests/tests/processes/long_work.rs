@@ -2,15 +2,16 @@
 
 use crate::journals::{client, converse, select};
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, complaint, kvorum};
+use kvorum_tests::node::{Node, binary, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
+use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const ENDLESS: &str = "redis.call('set', KEYS[1], 'half') while true do end";
 /// It takes some ten milliseconds, which is too long for a data thread.
-const LONG: &str = "for i = 1, 3000000 do end return redis.call('incr', KEYS[1])";
+pub const LONG: &str = "for i = 1, 3000000 do end return redis.call('incr', KEYS[1])";
 
 fn send(client: &mut Client, words: &[&str]) {
     client.push(&words.iter().map(|word| word.as_bytes()).collect::<Vec<_>>());
@@ -73,6 +74,36 @@ fn a_long_script_holds_up_only_the_writes_of_its_journal_and_is_taken_back_at_it
     let name = other.ask(&["SCRIPT", "LOAD", &large]).unwrap().text().unwrap();
     converse(&mut other, &format!("EVALSHA {name} 1 {{b}} => 8"));
     assert!(other.ask(&["SCRIPT", "LOAD", &format!("{large} end")]).unwrap().error().contains("compiling"));
+}
+
+/// Runs an endless script through one node of `--mode redis` with default settings, and a write through another.
+pub fn assert_endless_script_ends(cluster: &Cluster, script_node: usize, writer_node: usize) {
+    // The longest wait of a request is two minutes.
+    let connect = |at: usize| Client::connect(cluster[at].listen, 3 * PATIENCE).unwrap();
+    let (mut slow, mut writer, before) =
+        (connect(script_node), connect(writer_node), job_count(&cluster.nodes));
+    converse(&mut writer, "SET k whole => OK\nSET count 0 => OK");
+    send(&mut slow, &["EVAL", ENDLESS, "1", "k"]);
+    until_true(PATIENCE, "the script is at a worker", || job_count(&cluster.nodes) > before);
+    converse(&mut writer, "GET k => whole\nSELECT 1 => OK\nSET other v => OK\nSELECT 0 => OK");
+    let began = Instant::now();
+    let written = writer.ask(&["INCR", "count"]).unwrap();
+    say(format!("a write has waited for {:.1} s behind an endless script", began.elapsed().as_secs_f64()));
+    let answer = slow.receive().unwrap();
+    assert!(answer.error().contains("not done: it took more than 20000 ms"), "{answer:?}");
+    converse(&mut writer, "GET k => whole");
+    // The last release waits for 30 s at most, which a busy machine can need for that much CPU time.
+    if cluster[writer_node].binary == binary() || !written.error().starts_with("INDOUBT") {
+        assert_eq!(written, Reply::Integer(1));
+        converse(&mut writer, "GET count => 1");
+    }
+}
+
+// Tier: long
+#[test]
+fn an_endless_script_holds_the_writes_of_its_database_until_the_default_budget_is_used_up() {
+    let cluster = Cluster::empty().start_with(3, &["--mode", "redis"], |node| node.request_time_ms = None);
+    assert_endless_script_ends(&cluster, 1, 2);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 
 mod channel;
 mod commands;
+mod endless;
 mod queue;
 mod rolling;
 mod writers;
