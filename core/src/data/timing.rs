@@ -55,6 +55,8 @@ pub fn wait_max(transaction_time: Micros) -> Micros {
 pub const HEARTBEAT_EVERY: Micros = times(2, TICK_EVERY);
 /// A flight of chunks should pass its link in this time, so that it holds up at most one heartbeat.
 pub const FLIGHT_TIME: Micros = HEARTBEAT_EVERY;
+/// How long a flight counts as proof of its link's rate.
+pub const FLIGHT_COUNTS_FOR: Micros = BACKGROUND_EVERY;
 /// A shard that is called this much later than it has asked for was paused. A shorter delay silences no peer.
 pub const PAUSE_MIN: Micros = part(2, SILENT_AFTER);
 /// A peer is silent once it has called itself degraded for this long.

@@ -90,8 +90,8 @@ impl Outgoing {
     }
 
     /// Whether a message has to go through the queue.
-    pub fn takes(&self, partition: PartitionId, packet: &JournalPacket, weight: usize) -> bool {
-        self.window.splits(weight)
+    pub fn takes(&self, now: Micros, partition: PartitionId, packet: &JournalPacket, weight: usize) -> bool {
+        self.window.splits(now, weight)
             || (!self.flows.is_empty() && self.flows.contains(&Flow::of(partition, packet)))
     }
 
@@ -132,24 +132,25 @@ impl Outgoing {
     }
 
     /// Takes what can be sent next. If that begins a transfer, the transfer gets the `name`.
-    pub fn next(&mut self, name: OpId) -> Next {
+    pub fn next(&mut self, now: Micros, name: OpId) -> Next {
         let Some((partition, packet, weight)) = self.queue.front() else {
             self.flows.clear();
             return Next::Wait;
         };
-        if self.transfer.is_some() || self.window.splits(*weight) {
+        if self.transfer.is_some() || self.window.splits(now, *weight) {
             let Transfer { name, parts: [head, tail], sent, acked, flight, first_ack_at, .. } = self
                 .transfer
                 .get_or_insert_with(|| Transfer { name, parts: packet.to_parts(), ..Transfer::default() });
             let (offset, total) = (*sent, head.len() + tail.len());
             if *acked < total {
                 if *acked >= flight.end {
-                    (*flight, *first_ack_at) = (offset..total.min(offset + self.window.bytes()), None);
+                    (*flight, *first_ack_at) =
+                        (offset..total.min(offset + self.window.flight_bytes(now)), None);
                 }
                 if offset >= flight.end {
                     return Next::Wait;
                 }
-                let chunk_bytes = self.window.chunk_bytes().min(flight.end - offset);
+                let chunk_bytes = self.window.chunk_bytes(now).min(flight.end - offset);
                 let (part, from) =
                     if offset < head.len() { (&*head, offset) } else { (&*tail, offset - head.len()) };
                 let bytes = part.slice(from..part.len().min(from + chunk_bytes));
@@ -171,7 +172,11 @@ impl Outgoing {
         if through > transfer.flight.start && !transfer.flight.is_empty() {
             let first_ack_at = *transfer.first_ack_at.get_or_insert(now);
             if through >= transfer.flight.end {
-                self.window.on_flight(core::mem::take(&mut transfer.flight).len(), now.since(first_ack_at));
+                self.window.on_flight(
+                    now,
+                    core::mem::take(&mut transfer.flight).len(),
+                    now.since(first_ack_at),
+                );
             }
         }
         true

@@ -280,10 +280,10 @@ impl Transport {
         mut packet: JournalPacket,
         ops: &mut OpIds,
     ) -> Option<JournalPacket> {
-        let (lane, weight) = (self.lane(to, partition), packet.weight());
+        let (now, lane, weight) = (self.now, self.lane(to, partition), packet.weight());
         let outgoing = self.prepare(lane, &mut packet, weight);
         let is_own = matches!(packet.message, Message::Heartbeat(_) | Message::HeartbeatAck { .. });
-        if is_own || !outgoing.takes(partition, &packet, weight) {
+        if is_own || !outgoing.takes(now, partition, &packet, weight) {
             return Some(packet);
         }
         if outgoing.push(partition, packet, weight) {
@@ -320,8 +320,9 @@ impl Transport {
 
     /// Sends as much of a lane's queue as its window allows.
     fn send_chunks(&mut self, lane: Lane, ops: &mut OpIds) {
+        let now = self.now;
         loop {
-            match self.link_mut(lane).outgoing.next(ops.next()) {
+            match self.link_mut(lane).outgoing.next(now, ops.next()) {
                 Next::Chunk { partition, name, chunk } => {
                     self.send_at_once(lane.0, JournalId { partition, keyspace: KeyspaceId(0) }, name, chunk);
                 }
@@ -447,22 +448,23 @@ impl Transport {
     }
 
     fn tick_link(&mut self, lane @ (member, partition): Lane, outstanding: &[Outstanding]) {
-        if self.health(member, partition) == Health::Gone {
+        let health = self.health(member, partition);
+        if health == Health::Gone {
             self.links.remove(&lane);
             return;
         }
         let (now, watch, link) = (self.now, self.stopwatch(member), &self.links[&lane]);
         let is_in_doubt = link.contact.is_in_doubt(watch) || link.outgoing.is_busy();
-        let overdue_by = link.contact.overdue_by(watch);
+        let is_lost = link.contact.overdue_by(watch).is_some_and(|by| by >= OUTGOING_CHUNKS_KEPT_FOR);
         if is_in_doubt || link.contact.is_owing() || link.incoming.is_busy() {
             self.tick_soon();
         }
         let link = self.link_mut(lane);
-        if let Some(overdue_by) = overdue_by {
+        if health == Health::Silent {
             link.outgoing.window.reset();
-            if overdue_by >= OUTGOING_CHUNKS_KEPT_FOR {
-                link.outgoing = Outgoing::new(link.outgoing.window);
-            }
+        }
+        if is_lost {
+            link.outgoing = Outgoing::new(link.outgoing.window);
         }
         link.incoming.forget_old(now);
         if (is_in_doubt || !outstanding.is_empty()) && link.heartbeats.is_due(now) {
