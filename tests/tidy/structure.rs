@@ -24,7 +24,7 @@ const FOLDERS: &[Folder] = &[
     ),
     Folder::new(
         "core/src/data/journal/paxos",
-        "reply_to owners space acceptor progress proposal term page_size fetches shortage follower \
+        "reply_to owners space acceptor progress proposal term fetches shortage follower \
          fetch_source leader leadership state_machine read_index lag comparison forks vote_transfer roles",
     )
     .banned("crate::value crate::data::calls"),

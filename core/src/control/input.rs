@@ -68,8 +68,6 @@ pub enum Input {
         /// A bit for each group of partitions that it serves.
         groups: u16,
     },
-    /// A shard has fetched many pages, and needs no more.
-    Fetched,
     /// In the view of this epoch a shard waits to erase its data, and to be refilled.
     AwaitsRefill(Epoch),
     /// A journal of this partition has forked.

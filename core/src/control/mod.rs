@@ -372,7 +372,6 @@ impl Control {
             }
             Input::Forked { partition, since } => self.on_forked(now, partition, since),
             Input::CaughtUp { epoch, groups } => self.on_shard_caught_up(now, epoch, groups),
-            Input::Fetched => self.detector.forget_round_trips(now),
             Input::AwaitsRefill(epoch) => {
                 self.away.on_refill_wish(now, epoch);
                 self.schedule.look_again(now);

@@ -256,8 +256,6 @@ pub enum ToControl {
         /// A bit for each group of partitions that it serves.
         groups: u16,
     },
-    /// The shard has caught up, and has fetched so much for it that probes may have waited behind its pages.
-    Fetched,
     /// In the view of this epoch the shard waits to erase its data, and to be refilled. It says so again and
     /// again.
     AwaitsRefill(Epoch),

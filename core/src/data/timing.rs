@@ -120,12 +120,8 @@ pub const LACKING_MAX: Micros = FETCH_TIMEOUT;
 pub const STALLED_AFTER: Micros = DISK_HUNG_AFTER_MAX;
 /// An owner that is behind asks the others again after this time at first, unless it is fetching.
 pub const CATCH_UP_ASK_EVERY: Micros = NOTICED_AFTER;
-/// Pages grow while they take at most this much longer than the smallest ones, and shrink at twice as much.
-pub const PAGE_TIME: Micros = part(4, SILENT_AFTER);
-/// An owner that is far behind waits so long for a page from a source that is silent, but not down.
-pub const PAGE_OVERDUE_AFTER: Micros = BACKGROUND_EVERY;
-/// The page size is reset when no page has arrived for this long. A throttled copy keeps it.
-pub const PAGE_SIZE_KEPT_FOR: Micros = times(2, FETCH_BACKOFF);
+/// Pages grow while they take at most this long beside the round trip, and shrink at twice as much.
+pub const PAGE_TIME: Micros = SILENT_AFTER;
 /// The rate of a transfer is taken over this time, or up to twice as much.
 pub const RATE_WINDOW: Micros = times(5, BACKGROUND_EVERY);
 

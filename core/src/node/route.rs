@@ -67,7 +67,6 @@ pub fn told(word: ToControl) -> control::Input {
         ToControl::Persisted(ticket) => control::Input::Persisted(ticket),
         ToControl::Forked { partition, since } => control::Input::Forked { partition, since },
         ToControl::CaughtUp { epoch, groups } => control::Input::CaughtUp { epoch, groups },
-        ToControl::Fetched => control::Input::Fetched,
         ToControl::AwaitsRefill(epoch) => control::Input::AwaitsRefill(epoch),
         ToControl::Written => control::Input::Written,
         ToControl::Compared { number, group } => control::Input::Compared { number, group },

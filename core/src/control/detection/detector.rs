@@ -108,12 +108,6 @@ impl Detector {
         &self.round_trips
     }
 
-    /// Resets the round-trip estimates. Probe answers queue behind the pages of a copy and inflate them, which
-    /// would delay the failover if the copy's source stops next.
-    pub fn forget_round_trips(&mut self, now: Micros) {
-        self.round_trips.forget(now);
-    }
-
     /// The members other than this node.
     pub fn members(&self) -> impl Iterator<Item = MemberId> + '_ {
         self.suspicions.members()

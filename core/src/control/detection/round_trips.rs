@@ -8,8 +8,6 @@ const NEAR: Micros = Micros::from_millis(2);
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RoundTrips {
     trips: VecMap<MemberId, Trips>,
-    /// Probes from before this time do not count.
-    since: Micros,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -22,9 +20,6 @@ struct Trips {
 
 impl RoundTrips {
     pub fn on_answer(&mut self, member: MemberId, sent: Micros, now: Micros) {
-        if sent < self.since {
-            return;
-        }
         let trip = now.since(sent);
         let trips = self.trips.entry(member).or_insert(Trips { latest: [trip; 4], told: Micros(0) });
         trips.latest = [trip, trips.latest[0], trips.latest[1], trips.latest[2]];
@@ -34,15 +29,11 @@ impl RoundTrips {
         }
     }
 
-    /// Forgets all answers, also those that are still on their way.
-    pub fn forget(&mut self, now: Micros) {
-        *self = RoundTrips { since: now, ..RoundTrips::default() };
-    }
-
     /// For [`crate::ring::ClusterView::round_trips`].
     pub fn of_far_members(&self) -> impl Iterator<Item = (MemberId, Micros)> + '_ {
         self.trips.iter().map(|(member, trips)| (*member, trips.told)).filter(|(_, trip)| *trip > Micros(0))
     }
+
     /// Follows the members.
     pub fn follow(&mut self, is_member: impl Fn(MemberId) -> bool) {
         self.trips.retain(|member, _| is_member(*member));
@@ -61,16 +52,5 @@ mod tests {
             trips.of_far_members().next().map_or(0, |(_, trip)| trip.as_millis())
         });
         assert_eq!(told, [0, 0, 0, 0, 0, 0, 0, 30, 30, 30, 10, 0]);
-    }
-
-    #[test]
-    fn an_answer_that_was_on_its_way_is_forgotten_too() {
-        let (mut trips, at) = (RoundTrips::default(), Micros::from_millis);
-        trips.on_answer(MemberId(1), at(0), at(700));
-        trips.forget(at(1_500));
-        trips.on_answer(MemberId(1), at(1_000), at(1_501));
-        assert_eq!(trips.of_far_members().next(), None);
-        trips.on_answer(MemberId(1), at(2_000), at(2_030));
-        assert_eq!(trips.of_far_members().next(), Some((MemberId(1), at(30))));
     }
 }

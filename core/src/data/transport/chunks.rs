@@ -67,17 +67,10 @@ struct Transfer {
 
 /// What the sender does next.
 pub enum Next {
-    Chunk {
-        partition: PartitionId,
-        name: OpId,
-        chunk: Message,
-    },
+    /// It sends a chunk of the transfer of that name.
+    Chunk(PartitionId, OpId, Message),
     /// It sends a small message that has waited behind a large one.
     Whole(PartitionId, JournalPacket),
-    /// The peer has all chunks of a message, so the next message has its turn.
-    Delivered,
-    /// The queue is empty, or a flight is on its way.
-    Wait,
 }
 
 impl Outgoing {
@@ -109,11 +102,14 @@ impl Outgoing {
         let has_room = self.queued_bytes < QUEUED_BYTES_MAX && self.queue.len() < QUEUED_COUNT_MAX;
         if has_room {
             self.queued_bytes += weight;
-            // No later message depends on a page, so votes pass it.
-            if !matches!(packet.message, Message::Page(..)) {
+            // No later message depends on a page, so others pass it.
+            let (is_page, mut at) =
+                (|it: &JournalPacket| matches!(it.message, Message::Page(..)), self.queue.len());
+            if !is_page(&packet) {
                 self.flows.insert(Flow::of(partition, &packet));
+                at -= self.queue.iter().skip(1).rev().take_while(|it| is_page(&it.1)).count();
             }
-            self.queue.push_back((partition, packet, weight));
+            self.queue.insert(at, (partition, packet, weight));
         }
         has_room
     }
@@ -131,11 +127,11 @@ impl Outgoing {
         });
     }
 
-    /// Takes what can be sent next. If that begins a transfer, the transfer gets the `name`.
-    pub fn next(&mut self, now: Micros, name: OpId) -> Next {
+    /// Takes what can be sent now. If that begins a transfer, the transfer gets the `name`.
+    pub fn next(&mut self, now: Micros, name: OpId) -> Option<Next> {
         let Some((partition, packet, weight)) = self.queue.front() else {
             self.flows.clear();
-            return Next::Wait;
+            return None;
         };
         if self.transfer.is_some() || self.window.splits(now, *weight) {
             let Transfer { name, parts: [head, tail], sent, acked, flight, first_ack_at, .. } = self
@@ -148,7 +144,7 @@ impl Outgoing {
                         (offset..total.min(offset + self.window.flight_bytes(now)), None);
                 }
                 if offset >= flight.end {
-                    return Next::Wait;
+                    return None;
                 }
                 let chunk_bytes = self.window.chunk_bytes(now).min(flight.end - offset);
                 let (part, from) =
@@ -156,12 +152,16 @@ impl Outgoing {
                 let bytes = part.slice(from..part.len().min(from + chunk_bytes));
                 *sent += bytes.len();
                 let chunk = Message::Chunk { offset: offset as u32, total: total as u32, bytes };
-                return Next::Chunk { partition: *partition, name: *name, chunk };
+                return Some(Next::Chunk(*partition, *name, chunk));
             }
         }
         let (partition, packet, weight) = self.queue.pop_front().expect("the queue has a first message");
         self.queued_bytes -= weight;
-        if self.transfer.take().is_some() { Next::Delivered } else { Next::Whole(partition, packet) }
+        if self.transfer.take().is_some() {
+            self.next(now, name)
+        } else {
+            Some(Next::Whole(partition, packet))
+        }
     }
 
     /// Notes that the peer has all bytes before an offset. Returns whether that is about the present
@@ -172,11 +172,8 @@ impl Outgoing {
         if through > transfer.flight.start && !transfer.flight.is_empty() {
             let first_ack_at = *transfer.first_ack_at.get_or_insert(now);
             if through >= transfer.flight.end {
-                self.window.on_flight(
-                    now,
-                    core::mem::take(&mut transfer.flight).len(),
-                    now.since(first_ack_at),
-                );
+                let bytes = core::mem::take(&mut transfer.flight).len();
+                self.window.on_flight(now, bytes, now.since(first_ack_at));
             }
         }
         true

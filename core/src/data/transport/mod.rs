@@ -321,16 +321,14 @@ impl Transport {
     /// Sends as much of a lane's queue as its window allows.
     fn send_chunks(&mut self, lane: Lane, ops: &mut OpIds) {
         let now = self.now;
-        loop {
-            match self.link_mut(lane).outgoing.next(now, ops.next()) {
-                Next::Chunk { partition, name, chunk } => {
+        while let Some(next) = self.link_mut(lane).outgoing.next(now, ops.next()) {
+            match next {
+                Next::Chunk(partition, name, chunk) => {
                     self.send_at_once(lane.0, JournalId { partition, keyspace: KeyspaceId(0) }, name, chunk);
                 }
                 Next::Whole(partition, packet) => {
                     self.outputs.push_back(Output::Send(lane.0, partition, packet));
                 }
-                Next::Delivered => {}
-                Next::Wait => return,
             }
         }
     }

@@ -40,13 +40,8 @@ impl Peers {
 
     /// A peer was waited for in vain.
     pub fn missed(&mut self, peer: MemberId, now: Micros) {
-        self.rank_last(peer, now + PEER_SLOW_FOR);
-    }
-
-    /// Ranks a peer last until that time, or until it answers.
-    pub fn rank_last(&mut self, peer: MemberId, until: Micros) {
-        let known = self.known.entry(peer).or_insert(Peer { usual: HEDGE_FIRST, slow_until: until });
-        known.slow_until = known.slow_until.max(until);
+        let known = self.known.entry(peer).or_insert(Peer { usual: HEDGE_FIRST, slow_until: now });
+        known.slow_until = now + PEER_SLOW_FOR;
     }
 
     /// Whether it ranks last.

@@ -1,12 +1,10 @@
 //! Answers the fetch of a follower that is behind, with applied steps or with a page of a snapshot.
 
 use super::owners::has_void_data;
-use super::page_size::SMALLEST_PART;
 use super::reply_to::ReplyTo;
 use crate::data::context::Context;
 use crate::data::pending::{Continuations, PartId, Token};
 use crate::data::store::{PageRead, PageResult, Paging};
-use crate::data::timing::CATCH_UP_ROUND_MAX;
 use crate::data::transport::DiskWait;
 use crate::message::{JournalHistory as History, JournalMessage as Message, JournalPage as Page};
 use crate::message::{RefusedWhy, StepId};
@@ -93,10 +91,6 @@ impl FetchSource {
 
 /// Steps name their predecessors. With any other page the follower needs the history, to see a fork.
 fn send_page(cx: &mut Context, to: ReplyTo, page: Box<Page>) {
-    // That peer is behind, and a request to it would wait behind its pages.
-    if page.weight() >= (cx.config().catch_up.page_bytes_min / SMALLEST_PART) as usize {
-        cx.peers.rank_last(to.member, cx.now().mono + CATCH_UP_ROUND_MAX);
-    }
     let is_steps = matches!(*page, Page::Steps(_));
     let history = if is_steps { History::default() } else { cx.store.journal(to.id).history() };
     to.send(cx, Message::Page(page, history));

@@ -1,12 +1,13 @@
 //! The fetches that a follower has in flight: at most one for each journal.
+//!
+//! Large pages save round trips. They grow while the source's disk and the link deliver them in [`PAGE_TIME`].
 
-use super::page_size::PageSize;
 use super::reply_to::ReplyTo;
 use crate::base::{BTreeMap, MemberId, Micros};
 use crate::data::context::Context;
 use crate::data::pending::{Ops, PartId};
 use crate::data::store::JournalId;
-use crate::data::timing::{FETCH_TIMEOUT, PAGE_OVERDUE_AFTER};
+use crate::data::timing::{FETCH_TIMEOUT, PAGE_TIME};
 use crate::data::transport::Outstanding;
 use crate::message::{JournalHistory as History, JournalMessage as Message, JournalPage as Page};
 use crate::message::{OpId, StepId};
@@ -22,7 +23,8 @@ pub struct Fetches {
     by_journal: BTreeMap<JournalId, OpId>,
     /// A page that is stored in the next turn, so that the fetch of the one after it can leave first.
     deferred: Option<Fetched>,
-    page_size: PageSize,
+    /// The size of all pages in flight together.
+    bytes: u32,
 }
 
 /// What to ask for.
@@ -62,8 +64,10 @@ impl Fetches {
     pub fn send(&mut self, cx: &mut Context, fetch: Fetch) {
         let Fetch { id, source, from, cursor, bytes_max, is_sample } = fetch;
         let (op, now) = (cx.op_id(), cx.now().mono);
-        let page_bytes = self.page_size.next(now, &cx.config().catch_up, self.count());
-        let page_bytes = if is_sample { 1 } else { page_bytes };
+        let bytes_min = cx.config().catch_up.page_bytes_min;
+        self.bytes = self.bytes.max(bytes_min);
+        let page_bytes =
+            if is_sample { 1 } else { (self.bytes / (self.count() as u32 + 1)).max(bytes_min / 4) };
         self.by_journal.insert(id, op);
         self.in_flight.insert(op, InFlight { id, source, sent_at: now, page_bytes, cursor: cursor.clone() });
         cx.arm_timeout(PartId::Journal, op, FETCH_TIMEOUT);
@@ -74,8 +78,12 @@ impl Fetches {
     /// Ends the fetch that a page answers. Returns `None` if it answers none.
     pub fn on_page(&mut self, cx: &Context, from: ReplyTo, page: Page, history: History) -> Option<Fetched> {
         let InFlight { sent_at, page_bytes, cursor, .. } = self.in_flight.get(from.op)?.clone();
-        let is_full = page_bytes > 1 && page.weight() >= page_bytes as usize / 2;
-        self.page_size.on_page(cx.now().mono, &cx.config().catch_up, sent_at, is_full);
+        let took = cx.now().mono.since(sent_at + cx.trip_to(from.member));
+        if took > PAGE_TIME + PAGE_TIME {
+            self.bytes /= 2;
+        } else if took <= PAGE_TIME && page_bytes > 1 && page.weight() >= page_bytes as usize / 2 {
+            self.bytes = self.bytes.saturating_mul(2).min(cx.config().catch_up.page_bytes_max);
+        }
         self.end(from.id);
         Some(Fetched { from, page, history, cursor })
     }
@@ -106,11 +114,6 @@ impl Fetches {
         self.deferred.take()
     }
 
-    /// Whether a page of about that size may be fetched beside those in flight.
-    pub fn has_room(&self, page_bytes: usize) -> bool {
-        self.count() < FETCH_COUNT_MAX && self.page_size.has_room(page_bytes, self.count())
-    }
-
     pub fn has(&self, id: JournalId) -> bool {
         self.by_journal.contains_key(&id)
     }
@@ -118,13 +121,6 @@ impl Fetches {
     /// Returns the journal and the source of a fetch.
     pub fn get(&self, op: OpId) -> Option<(JournalId, MemberId)> {
         self.in_flight.get(op).map(|fetch| (fetch.id, fetch.source))
-    }
-
-    /// Whether the page of a fetch should have come even over a narrow link.
-    pub fn is_overdue(&self, cx: &Context, op: OpId) -> bool {
-        self.in_flight
-            .get(op)
-            .is_some_and(|it| cx.silent_from(it.sent_at) + PAGE_OVERDUE_AFTER <= cx.now().mono)
     }
 
     /// Lists the fetches that heartbeats should ask about.

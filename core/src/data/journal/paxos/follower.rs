@@ -43,8 +43,6 @@ struct CatchUp {
     /// All other owners have applied the steps up to this index, so they can be dropped.
     truncate_to: u64,
     positions: SmallVec<[Position; 2]>,
-    /// The size of the last page, until it has caught up.
-    page_bytes: usize,
     /// The steps are gone, or too large for this disk.
     needs_snapshot: bool,
     /// The last source that was asked for steps had dropped them.
@@ -191,7 +189,7 @@ impl Follower {
             if journal.commit.take().is_some() {
                 (journal.shortage, journal.are_steps_gone) = (None, false);
             }
-            (journal.needs_snapshot, journal.disk_refusal, journal.page_bytes) = (false, None, 0);
+            (journal.needs_snapshot, journal.disk_refusal) = (false, None);
             if state.side.as_ref().is_some_and(|snapshot| snapshot.applied <= state.applied) {
                 let _ = cx.store.end_copy(id, false); // If this fails, the next step tries again.
             }
@@ -201,7 +199,7 @@ impl Follower {
         if !has_room && (source == cx.me() || journal.disk_refusal == Some(lsm::Error::Overloaded)) {
             return;
         }
-        let is_busy = self.fetches.has(id) || !(is_urgent || self.fetches.has_room(journal.page_bytes));
+        let is_busy = self.fetches.has(id) || !(is_urgent || self.fetches.count() < FETCH_COUNT_MAX);
         if is_busy || now < journal.paused_until {
             return;
         }
@@ -237,7 +235,6 @@ impl Follower {
     /// Ends the fetch that a page answers. Returns `None` if it answers none.
     pub fn on_page(&mut self, cx: &Context, from: ReplyTo, page: Page, history: History) -> Option<Fetched> {
         let fetched = self.fetches.on_page(cx, from, page, history)?;
-        self.journals.get_mut(from.id).page_bytes = fetched.page.weight();
         if cx.store.journal(from.id).state.side.is_none() && !matches!(fetched.page, Page::Records { .. }) {
             self.journals.get_mut(from.id).are_steps_gone = fetched.page == Page::Gone;
         }

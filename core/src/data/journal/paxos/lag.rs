@@ -240,9 +240,6 @@ impl Lag {
         self.lacking.remove(&id);
         self.behind_count -= 1;
         self.is_far &= self.behind_count > 0;
-        if self.behind_count == 0 && bytes + done_bytes >= u64::from(cx.config().catch_up.page_bytes_min) {
-            cx.tell_control(ToControl::Fetched);
-        }
         self.finished = match self.behind_count {
             0 => (0, 0),
             _ => (bytes + done_bytes, count + u64::from(done_bytes > 0)),

@@ -94,7 +94,6 @@ mod lag;
 mod leader;
 mod leadership;
 mod owners;
-mod page_size;
 mod progress;
 mod proposal;
 mod read_index;

@@ -799,14 +799,10 @@ impl<M: StateMachine> Paxos<M> {
             || self.read_index.has_rounds()
     }
 
-    /// Gives up a late fetch if its source is silent. On a narrow link the page itself may cause that silence.
-    /// So a node that is far behind waits longer, for no request waits for it.
+    /// Gives up a late fetch if its source is silent.
     pub fn check_source(&mut self, cx: &mut Context, machine: &mut M, op: OpId) {
         if let Some((id, source)) = self.follower.fetches().get(op)
-            && let health @ (Health::Silent | Health::Gone) = cx.transport.health(source, id.partition)
-            && (!self.lag.is_far_behind(cx, id)
-                || health == Health::Gone
-                || self.follower.fetches().is_overdue(cx, op))
+            && cx.transport.health(source, id.partition) >= Health::Silent
         {
             self.give_up_fetch(cx, machine, id, false);
         }
