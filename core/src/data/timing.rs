@@ -118,7 +118,7 @@ pub const FETCH_BACKOFF: Micros = BACKGROUND_EVERY;
 pub const LACKING_MAX: Micros = FETCH_TIMEOUT;
 /// An owner whose disk has taken no step for so long will not catch up by steps.
 pub const STALLED_AFTER: Micros = DISK_HUNG_AFTER_MAX;
-/// An owner that is behind asks the others again after this time at first, unless it is fetching.
+/// An owner that is behind asks the others again after this time, unless it is fetching.
 pub const CATCH_UP_ASK_EVERY: Micros = NOTICED_AFTER;
 /// Pages grow while they take at most this long beside the round trip, and shrink at twice as much.
 pub const PAGE_TIME: Micros = SILENT_AFTER;

@@ -206,11 +206,8 @@ impl Waiters {
         });
         self.streams.retain(|topic, _| self.queues.contains_key(topic) || self.watchers.contains_key(topic));
         for (topic, queue) in self.queues.iter_mut() {
-            if queue.poll_at <= now
-                || queue
-                    .source
-                    .is_some_and(|owner| cx.transport.health(owner, topic.0.partition) != Health::Up)
-            {
+            let is_lost = |owner| cx.transport.health(owner, topic.0.partition) != Health::Up;
+            if queue.poll_at <= now || queue.source.is_some_and(is_lost) {
                 (queue.poll_at, queue.source) = (now + WAITER_POLL_EVERY, watch(cx, *topic));
                 due.push(*topic);
             }

@@ -92,15 +92,14 @@ impl Outgoing {
         self.queue.iter().map(|(_, packet, _)| packet.op)
     }
 
-    /// Queues a message. Returns `false` if the queue is full.
-    pub fn push(&mut self, partition: PartitionId, packet: JournalPacket, weight: usize) -> bool {
+    /// Queues a message, unless the queue is full.
+    pub fn push(&mut self, partition: PartitionId, packet: JournalPacket, weight: usize) {
         if matches!(packet.message, Message::Accept { .. })
             && self.queued_bytes > LAGGING_COUNT * self.window.bytes()
         {
             self.drop_steps(JournalId { partition, keyspace: packet.keyspace });
         }
-        let has_room = self.queued_bytes < QUEUED_BYTES_MAX && self.queue.len() < QUEUED_COUNT_MAX;
-        if has_room {
+        if self.queued_bytes < QUEUED_BYTES_MAX && self.queue.len() < QUEUED_COUNT_MAX {
             self.queued_bytes += weight;
             // No later message depends on a page, so others pass it.
             let (is_page, mut at) =
@@ -111,7 +110,6 @@ impl Outgoing {
             }
             self.queue.insert(at, (partition, packet, weight));
         }
-        has_room
     }
 
     /// Drops the proposals and commits of a journal that have not begun to go. They would hold up the vote

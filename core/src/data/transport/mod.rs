@@ -286,9 +286,8 @@ impl Transport {
         if is_own || !outgoing.takes(now, partition, &packet, weight) {
             return Some(packet);
         }
-        if outgoing.push(partition, packet, weight) {
-            self.send_chunks(lane, ops);
-        }
+        outgoing.push(partition, packet, weight);
+        self.send_chunks(lane, ops);
         None
     }
 

@@ -11,11 +11,10 @@ use super::backlog::UNNAMED;
 use crate::base::{Bug, MemberId, Micros, VecMap};
 use crate::data::context::Context;
 use crate::data::io::{Feed, Output};
-use crate::data::journal::paxos::{ReplyTo, electorate, is_unused};
+use crate::data::journal::paxos::{Queries, ReplyTo, electorate, is_unused};
 use crate::data::store::{ByJournal, JournalId};
 use crate::data::timing::{FEED_LINGER, FEED_POLL_EVERY, FEED_UNCONFIRMED_MAX};
-use crate::data::transport::Lane;
-use crate::message::{FeedHead, HeadQuery, JournalMessage as Message, StepChanges, StepId};
+use crate::message::{FeedHead, JournalMessage as Message, StepChanges, StepId};
 use alloc::vec::Vec;
 
 #[derive(Debug, Clone, Default)]
@@ -128,7 +127,7 @@ impl Listener {
     }
 
     fn poll(&mut self, cx: &mut Context) {
-        let (view, mut lists) = (cx.view().clone(), VecMap::<Lane, Vec<HeadQuery>>::new());
+        let (view, mut queries) = (cx.view().clone(), Queries::default());
         self.polled_at = cx.now().mono;
         for keyspace in view.topology.keyspaces.iter().map(|it| it.id).filter(|it| cx.is_strong(*it)) {
             for id in cx
@@ -141,17 +140,12 @@ impl Listener {
                 let (cursor, partition) = (self.cursors.get_mut(id), id.partition);
                 cursor.confirmed_at.get_or_insert(self.polled_at);
                 (cursor.polled_index, cursor.missed) = (cursor.position.index, None);
-                let probed =
-                    HeadQuery { number: 0, partition, keyspace, since: cx.partition(partition).since };
                 for owner in electorate(cx, partition).voting_members() {
-                    lists.entry(cx.transport.sure_lane(owner, partition)).or_default().push(probed);
+                    queries.add(cx, owner, 0, id, cx.partition(partition).since);
                 }
             }
         }
-        for ((to, _), list) in lists {
-            let id = JournalId { partition: list[0].partition, keyspace: list[0].keyspace };
-            cx.send_journal(id, to, self.polled_at.0, Message::Listen(list));
-        }
+        queries.send(cx, self.polled_at.0, Message::Listen);
         self.begin_if_placed(cx);
     }
 

@@ -14,15 +14,15 @@
 
 use super::follower::Follower;
 use super::owners::{has_void_data, is_sole_owner, is_unused};
-use super::read_index::Heads;
+use super::read_index::{Heads, Queries};
 use crate::base::{Bug, Epoch, KeyspaceId, MemberId, Members, Micros, PartitionId, VecMap};
 use crate::data::catch_up::{Progress, Standing};
 use crate::data::context::Context;
 use crate::data::io::ToControl;
 use crate::data::store::{ByJournal, JournalId};
 use crate::data::timing::{CATCH_UP_ASK_EVERY, CATCH_UP_ROUND_MAX, LACKING_MAX, LEADER_BEHIND_MAX};
-use crate::data::transport::{Health, Lane};
-use crate::message::{HeadQuery, JournalMessage as Message, JournalPage as Page, OpId, RefusedWhy, StepId};
+use crate::data::transport::Health;
+use crate::message::{JournalMessage as Message, JournalPage as Page, OpId, RefusedWhy, StepId};
 use crate::ring::ClusterView;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
@@ -63,7 +63,6 @@ struct Behind {
 struct Round {
     /// 0 until it has begun.
     op: OpId,
-    began: Micros,
     /// When an answer first named a step that it lacked. The wait for answers says nothing about the lag.
     fetching_since: Option<Micros>,
     /// The partition's `since`.
@@ -83,9 +82,6 @@ enum State {
     Blocked,
     Reached,
 }
-
-/// The questions that are about to be sent, by the shard that gets them and by their round.
-type Questions = VecMap<(Lane, OpId), Vec<HeadQuery>>;
 
 /// Whether this node can be behind in a journal. One that is merged or at risk takes no steps.
 fn is_judged(cx: &Context, id: JournalId) -> bool {
@@ -188,7 +184,7 @@ impl Lag {
     }
 
     fn advance(&mut self, cx: &mut Context, follower: &Follower, ids: Vec<JournalId>) -> Vec<Target> {
-        let (mut targets, mut questions, mut new_op) = (Vec::new(), Questions::new(), None);
+        let (mut targets, mut questions, mut new_op) = (Vec::new(), VecMap::<OpId, Queries>::new(), None);
         let now = cx.now().mono;
         for id in ids {
             if !self.is_behind(id) {
@@ -202,7 +198,7 @@ impl Lag {
                 && behind.round.fetching_since.is_none_or(|since| now < since + CATCH_UP_ROUND_MAX)
                 && !(is_fetching && follower.needs_snapshot(cx, id));
             if has_caught_up || !is_judged(cx, id) {
-                self.end(cx, id);
+                self.end(id);
                 continue;
             }
             if has_void_data(cx) {
@@ -213,7 +209,7 @@ impl Lag {
                 let op = *new_op.get_or_insert_with(|| cx.op_id());
                 // Rounds that end at once must not follow each other at the pace of the network.
                 let ask_at = if is_current && is_fetching { behind.round.ask_at } else { now };
-                behind.round = Round { op, began: now, epoch, ask_at, ..Round::default() };
+                behind.round = Round { op, epoch, ask_at, ..Round::default() };
                 behind.state = State::Asking;
             }
             if let State::Fetching(source, step) = behind.state {
@@ -225,16 +221,13 @@ impl Lag {
                 }
                 targets.push((id, source, step));
             }
-            behind.round.ask(cx, id, behind.state, &mut questions);
+            behind.round.ask(cx, id, behind.state, questions.entry(behind.round.op).or_default());
         }
-        for (((to, _), op), list) in questions {
-            let id = JournalId { partition: list[0].partition, keyspace: list[0].keyspace };
-            cx.send_journal(id, to, op, Message::ReadIndex(list));
-        }
+        questions.into_iter().for_each(|(op, queries)| queries.send(cx, op, Message::ReadIndex));
         targets
     }
 
-    fn end(&mut self, cx: &mut Context, id: JournalId) {
+    fn end(&mut self, id: JournalId) {
         let (done_bytes, (bytes, count)) = (self.behind.get_mut(id).done_bytes, self.finished);
         self.behind.remove(id);
         self.lacking.remove(&id);
@@ -362,21 +355,16 @@ impl Round {
         if count >= whole().count().min(owners.len() / 2 + 1) { State::Reached } else { State::Blocked }
     }
 
-    fn ask(&mut self, cx: &Context, id: JournalId, state: State, questions: &mut Questions) {
+    fn ask(&mut self, cx: &Context, id: JournalId, state: State, queries: &mut Queries) {
         if cx.now().mono < self.ask_at {
             return;
         }
-        let JournalId { partition, keyspace } = id;
-        // The pauses grow fast, for the answers may be waiting on a congested link.
-        let pause =
-            CATCH_UP_ASK_EVERY + Micros(3 * cx.now().mono.since(self.began).0).min(CATCH_UP_ROUND_MAX);
         for source in sources(cx, id) {
             if state == State::Asking && self.answers.iter().any(|(member, _)| *member == source) {
                 continue;
             }
-            self.ask_at = cx.now().mono + pause + cx.longest_trip(partition);
-            let query = HeadQuery { number: number_of(id), partition, keyspace, since: self.epoch };
-            questions.entry((cx.transport.sure_lane(source, partition), self.op)).or_default().push(query);
+            self.ask_at = cx.now().mono + CATCH_UP_ASK_EVERY + cx.longest_trip(id.partition);
+            queries.add(cx, source, number_of(id), id, self.epoch);
         }
     }
 }

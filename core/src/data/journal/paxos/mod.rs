@@ -114,6 +114,7 @@ pub use owners::{
     is_unused, may_lead, nearest,
 };
 pub use proposal::Committed;
+pub use read_index::Queries;
 pub use reply_to::{ReplyTo, Unsynced};
 pub use roles::{Paxos, Turn};
 pub use space::{lacks_own_space, purpose_of};

@@ -80,7 +80,7 @@ pub struct Counted {
     had_index: bool,
 }
 
-/// The questions that a round is about to send, by the shard that gets them.
+/// Questions about journals that are about to be sent, by the shard that gets them.
 #[derive(Default)]
 pub struct Queries(VecMap<Lane, Vec<HeadQuery>>);
 
@@ -143,7 +143,7 @@ impl<R: Reader> ReadIndex<R> {
             }
             poll.ask(cx, (op, number), false, &mut queries);
         }
-        queries.send(cx, op);
+        queries.send(cx, op, Message::ReadIndex);
         let own = (0..).zip(&polls).map(|(number, poll)| (number, Ok(cx.store.head(poll.id)))).collect();
         let (open_count, patience) = (polls.len(), READ_INDEX_HEDGE_AFTER + trip);
         self.rounds.insert(op, Round { polls, open_count, is_hedged: false, patience });
@@ -263,7 +263,7 @@ impl<R: Reader> ReadIndex<R> {
             }
             poll.ask(cx, (op, number), true, &mut queries);
         }
-        queries.send(cx, op);
+        queries.send(cx, op, Message::ReadIndex);
         self.rounds.insert(op, round);
     }
 
@@ -337,13 +337,11 @@ impl<R: Reader> Poll<R> {
 
     /// Asks the nearest owners that make a majority, or with `is_all` all that were not asked.
     fn ask(&mut self, cx: &mut Context, (op, number): PollId, is_all: bool, queries: &mut Queries) {
-        let JournalId { partition, keyspace } = self.id;
         for owner in nearest(cx, self.owners.voting_members().filter(|owner| !self.asked.contains(owner))) {
             if is_all || !self.owners.is_decided(|it| self.asked.contains(&it)) {
                 self.asked.push(owner);
                 cx.trace_asked(op + u64::from(number), owner, is_all, None);
-                let query = HeadQuery { number, partition, keyspace, since: self.since };
-                queries.0.entry(cx.transport.sure_lane(owner, partition)).or_default().push(query);
+                queries.add(cx, owner, number, self.id, self.since);
             }
         }
     }
@@ -363,10 +361,15 @@ impl<R: Reader> Poll<R> {
 }
 
 impl Queries {
-    pub fn send(self, cx: &mut Context, op: OpId) {
+    pub fn add(&mut self, cx: &Context, to: MemberId, number: u32, id: JournalId, since: Epoch) {
+        let query = HeadQuery { number, partition: id.partition, keyspace: id.keyspace, since };
+        self.0.entry(cx.transport.sure_lane(to, id.partition)).or_default().push(query);
+    }
+
+    pub fn send(self, cx: &mut Context, op: OpId, message: fn(Vec<HeadQuery>) -> Message) {
         for ((to, _), list) in self.0 {
             let id = JournalId { partition: list[0].partition, keyspace: list[0].keyspace };
-            cx.send_journal(id, to, op, Message::ReadIndex(list));
+            cx.send_journal(id, to, op, message(list));
         }
     }
 }

@@ -576,10 +576,9 @@ impl<M: StateMachine> Paxos<M> {
     }
 
     fn fetch_next(&mut self, cx: &mut Context, machine: &mut M) {
-        self.follower
-            .waiting_to_fetch(cx.now().mono)
-            .into_iter()
-            .for_each(|id| self.catch_up(cx, machine, id));
+        for id in self.follower.waiting_to_fetch(cx.now().mono) {
+            self.catch_up(cx, machine, id);
+        }
     }
 
     fn give_up_fetch(&mut self, cx: &mut Context, machine: &mut M, id: JournalId, is_too_large: bool) {
@@ -685,7 +684,7 @@ impl<M: StateMachine> Paxos<M> {
                 self.read_index.settle(cx, machine, counted);
             }
         }
-        queries.send(cx, op);
+        queries.send(cx, op, Message::ReadIndex);
     }
 
     // --- changes of the owners ---
@@ -811,12 +810,8 @@ impl<M: StateMachine> Paxos<M> {
     /// A peer does not hold that question of the leader or the follower, so it is sent again.
     pub fn on_lost(&mut self, cx: &mut Context, machine: &mut M, member: MemberId, op: OpId, number: u32) {
         if let Some(id) = self.leader.journal_of(op) {
-            self.leader.on_question_lost(
-                cx,
-                ReplyTo { id, member, op },
-                number,
-                self.follower.truncate_to(id),
-            );
+            let truncate_to = self.follower.truncate_to(id);
+            self.leader.on_question_lost(cx, ReplyTo { id, member, op }, number, truncate_to);
         } else if let Some((id, _)) = self.follower.fetches().get(op) {
             self.follower.end_fetch(id);
             self.catch_up(cx, machine, id);
@@ -825,10 +820,8 @@ impl<M: StateMachine> Paxos<M> {
 
     /// Whether that read of a peer waits for the next round.
     pub fn holds_new_read(&self, from: ReplyTo) -> bool {
-        self.read_index
-            .new_readers(from.id)
-            .iter()
-            .any(|it| read_index::op_of(it, from.member) == Some(from.op))
+        let mut readers = self.read_index.new_readers(from.id).iter();
+        readers.any(|it| read_index::op_of(it, from.member) == Some(from.op))
     }
 
     /// Returns the operations of a peer whose answers wait for the disk or for a read index.

@@ -352,10 +352,8 @@ impl Term {
 
     /// Whether refusals leave it without a majority in this phase.
     pub fn is_refused(&self, cx: &Context) -> bool {
-        !matches!(self.phase, Phase::Ready | Phase::Building(_))
-            && !self
-                .acceptors
-                .is_decided(|it| !self.progress.has_refused(it) && is_answering(cx, self.id, it))
+        let may_vote = |it| !self.progress.has_refused(it) && is_answering(cx, self.id, it);
+        !matches!(self.phase, Phase::Ready | Phase::Building(_)) && !self.acceptors.is_decided(may_vote)
     }
 
     // --- the import of format 1 ---
