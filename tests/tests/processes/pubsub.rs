@@ -192,9 +192,8 @@ fn a_publisher_that_is_faster_than_a_link_disconnects_no_subscriber() {
     });
 }
 
-/// It runs alone because a busy machine can show the known fault of the test above.
 #[test]
-fn a_subscriber_that_does_not_read_is_cut_off_and_holds_up_nobody_on_a_quiet_machine() {
+fn a_subscriber_that_does_not_read_is_cut_off_and_holds_up_nobody() {
     let cluster = Cluster::start(2, &["--memory", "64M"]);
     let [mut slow, mut fast] = [(); 2].map(|()| subscriber(&cluster[1], "SUBSCRIBE news"));
     let mut publisher = cluster[0].client();
