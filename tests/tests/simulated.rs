@@ -1,6 +1,6 @@
 //! Simulated scenes that are on the list of known faults, which takes only integration tests.
 
-use kvorum_core::sim::{Action, Checker, Profile, Script, Strain, run};
+use kvorum_core::sim::{Action, Profile, Script, Strain, run};
 
 fn is_single_burst(script: &Script) -> bool {
     let actions = || script.lines.iter().map(|line| &line.action);
@@ -16,15 +16,15 @@ fn a_burst_in_a_single_keyspace_is_answered_in_time() {
     let mut run_count = 0;
     for (options, script) in scenes.filter(|(_, script)| is_single_burst(script)).take(30) {
         let report = run(options, script);
-        assert!(report.violations.iter().all(|it| it.checker == Checker::Progress), "{report:?}");
         assert_eq!(report.violations, [], "the burst has held up requests in seed {}", report.seed);
         run_count += 1;
     }
     assert_eq!(run_count, 30, "too few seeds have the scene");
 }
 
-/// These are the rolling restarts of the profile `large` in a single keyspace, at 1 Mbit/s instead of 6. Few of them
-/// show the fault, so the test takes many.
+/// These are the rolling restarts of the profile `large` in a single keyspace, at 1 Mbit/s instead of 6. In few of
+/// them a request meets a full link, so the test takes many.
+// Tier: long
 #[test]
 fn a_node_that_catches_up_on_a_slow_link_holds_up_no_request() {
     let large = Profile::named("large").expect("a profile keeps its name");
@@ -39,7 +39,6 @@ fn a_node_that_catches_up_on_a_slow_link_holds_up_no_request() {
             line.action = slow.clone();
         }
         let report = run(options, script);
-        assert!(report.violations.iter().all(|it| it.checker == Checker::Progress), "{report:?}");
         assert_eq!(report.violations, [], "the catch-up has held up requests in seed {}", report.seed);
         run_count += 1;
     }
