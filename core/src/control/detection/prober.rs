@@ -94,6 +94,8 @@ impl Prober {
         self.errands.clear();
         let wait = self.stretched(STAGE);
         for probe in self.probes.values_mut() {
+            // An answer to the old nonce has lain unread, so it would show a clock that is behind.
+            probe.nonce = probe.nonce.wrapping_add(1);
             probe.started = now;
             probe.is_indirect = false;
             probe.resend_at = Some(now);

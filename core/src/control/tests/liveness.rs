@@ -143,6 +143,22 @@ fn a_third_of_a_hundred_nodes_falls_silent_and_is_down_everywhere_within_seconds
 }
 
 #[test]
+fn a_node_that_stood_still_during_a_probe_takes_no_clock_for_wrong() {
+    let mut world = World::formed(1, 3);
+    world.run(3_000);
+    // One round of probes, so that some pauses begin while an answer is on its way.
+    for offset_ms in 0..400 {
+        world.run(1);
+        let mut world = world.clone();
+        world.pause(1);
+        world.run(2_000);
+        world.resume(1);
+        let wrong = world.notices.iter().find(|(_, _, notice)| matches!(notice, Notice::ClocksApart { .. }));
+        assert_eq!(wrong, None, "after {offset_ms} ms");
+    }
+}
+
+#[test]
 fn half_a_second_of_silence_takes_nobody_down_however_few_the_members() {
     for count in [2, 3] {
         for seed in 0..10 {
