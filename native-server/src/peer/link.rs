@@ -16,7 +16,7 @@ use crate::keepalive::{give_up_soon, keep_alive};
 use crate::stream::{ReadOutcome, Standing, Stream};
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Greeted;
-use kvorum_core::message::{ControlMessage, Frame, Hello, PeerMessage, split_frame};
+use kvorum_core::message::{ControlMessage, DataMessage, Frame, Hello, PeerMessage, split_frame};
 use kvorum_core::ring::{ClusterView, Member};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -26,6 +26,8 @@ use std::sync::Arc;
 const QUEUE_BYTES_MAX: usize = 8 << 20;
 /// While there is no connection less is kept: most of it is stale when there is one.
 const QUEUE_BYTES_UNCONNECTED: usize = 256 << 10;
+/// A message about available keys counts as large from this size on.
+const BULK_BYTES_MIN: usize = 1 << 10;
 /// Most messages for an address that wait until it is known who answers there.
 const ADDRESSED_COUNT_MAX: usize = 1_024;
 /// First pause before connecting again.
@@ -79,8 +81,21 @@ enum State {
 pub enum Purpose {
     /// The messages of the core. These links show who can be reached, and log why not.
     Messages,
-    /// Broadcasts have no window, so votes and probes must not wait behind them.
-    Broadcasts,
+    /// Broadcasts, and large messages about available keys. They have no window, so votes and probes must not
+    /// wait behind them.
+    Bulk,
+}
+
+impl Purpose {
+    /// Returns which link a message of the core should take. The core relies on no order among its messages.
+    #[inline]
+    pub fn of(message: &PeerMessage) -> Purpose {
+        match message {
+            PeerMessage::Data { message: DataMessage::Journal(_), .. } => Purpose::Messages,
+            PeerMessage::Data { message, .. } if message.weight() >= BULK_BYTES_MIN => Purpose::Bulk,
+            _ => Purpose::Messages,
+        }
+    }
 }
 
 /// An outgoing connection to one peer address.

@@ -46,7 +46,7 @@ pub struct Links {
 impl Links {
     /// No links yet.
     pub fn new(mut me: Greeting, purpose: Purpose, token: fn(Purpose, usize) -> Token) -> Links {
-        if purpose == Purpose::Broadcasts {
+        if purpose == Purpose::Bulk {
             // They must not count as connections over which a member hears this node.
             me.reach = Reach::default();
         }
@@ -125,6 +125,12 @@ impl Links {
             }
         }
     }
+    /// Whether messages flow to a member.
+    pub fn reaches(&self, member: MemberId) -> bool {
+        let place = self.members.get(usize::from(member.0)).copied().flatten();
+        place.and_then(|place| self.links[place].as_ref()).is_some_and(Link::is_to_member)
+    }
+
     /// Queues a message for a member; false when it is dropped.
     #[inline]
     pub fn send(&mut self, now: Micros, to: MemberId, id: u64, message: &PeerMessage) -> bool {

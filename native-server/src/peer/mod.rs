@@ -1,5 +1,5 @@
 //! Connections between nodes. Each data thread has two outgoing connections to each peer. One carries the frames of
-//! `kvorum_core::message`, and the other the broadcasts of pub/sub.
+//! `kvorum_core::message`, and the other the broadcasts of pub/sub and large frames about available keys.
 //!
 //! Messages may be lost: a full queue drops them, and a sender that needs an answer asks again. A connection begins
 //! with a hello in both directions. Strangers, such as members of another cluster, may speak to the control plane

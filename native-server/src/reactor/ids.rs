@@ -113,7 +113,7 @@ impl Source {
         match (token.0 & 3, token.0 >> 2) {
             (1, place) => Source::Client(place as u32),
             (2, place) if place & 1 == 0 => Source::Link(Purpose::Messages, place >> 1),
-            (2, place) => Source::Link(Purpose::Broadcasts, place >> 1),
+            (2, place) => Source::Link(Purpose::Bulk, place >> 1),
             (3, place) => Source::Inbound(place),
             (_, 0) => Source::Listener(Port::Clients),
             (_, 1) => Source::Listener(Port::Plain),

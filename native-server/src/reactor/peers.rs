@@ -28,7 +28,7 @@ use std::time::Duration;
 
 pub struct Peers {
     links: Links,
-    broadcasts: Links,
+    bulk: Links,
     /// When the links' timers are due.
     links_due: Micros,
     inbounds: Slab<Inbound>,
@@ -45,7 +45,7 @@ impl Peers {
         let token = |purpose, place| Source::Link(purpose, place).token();
         Peers {
             links: Links::new(me.clone(), Purpose::Messages, token),
-            broadcasts: Links::new(me, Purpose::Broadcasts, token),
+            bulk: Links::new(me, Purpose::Bulk, token),
             links_due: Micros(0),
             inbounds: Slab::new(),
             readable: WorkList::default(),
@@ -59,7 +59,7 @@ impl Peers {
     pub fn start(&mut self, cx: &Context<'_>) {
         *self = Peers::new(Greeting { store: cx.shared.settings.store(), ..self.links.me().clone() });
         if cx.shared.was_member.load(Ordering::Relaxed) {
-            self.broadcasts.on_restart(cx.now.mono);
+            self.bulk.on_restart(cx.now.mono);
         }
         self.on_view(cx);
     }
@@ -67,7 +67,7 @@ impl Peers {
     pub fn on_view(&mut self, cx: &Context<'_>) {
         if let Some(view) = &cx.view {
             self.links.set_view(cx.now.mono, view);
-            self.broadcasts.set_view(cx.now.mono, view);
+            self.bulk.set_view(cx.now.mono, view);
             self.trace.set_node(u32::from(view.me.0));
             self.links_due = Micros(0);
             if cx.thread == 0 {
@@ -176,29 +176,29 @@ impl Peers {
     }
 
     pub fn on_link_event(&mut self, cx: &mut Context<'_>, purpose: Purpose, place: usize) {
-        let links = if purpose == Purpose::Messages { &mut self.links } else { &mut self.broadcasts };
+        let links = if purpose == Purpose::Messages { &mut self.links } else { &mut self.bulk };
         links.ready(cx.now.mono, place, cx.view.as_deref(), &mut cx.scratch);
         self.links_due = Micros(0);
     }
 
     pub fn on_resolved(&mut self, cx: &Context<'_>, address: &str, found: Vec<SocketAddr>) {
         self.links.resolved(cx.now.mono, address, found.clone(), cx.poll.registry());
-        self.broadcasts.resolved(cx.now.mono, address, found, cx.poll.registry());
+        self.bulk.resolved(cx.now.mono, address, found, cx.poll.registry());
         self.links_due = Micros(0);
     }
 
     /// Runs the timers of the links, if they are due.
     pub fn wake_links(&mut self, cx: &Context<'_>) {
-        if self.links.has_new_addresses() || self.broadcasts.has_new_addresses() {
+        if self.links.has_new_addresses() || self.bulk.has_new_addresses() {
             // The links of the other threads need the new addresses too.
             cx.shared.mailboxes.iter().for_each(Mailbox::notify);
         } else if cx.now.mono < self.links_due {
             return;
         }
         let mut unresolved = self.links.wake(cx.now.mono, cx.poll.registry());
-        unresolved.extend(self.broadcasts.wake(cx.now.mono, cx.poll.registry()));
+        unresolved.extend(self.bulk.wake(cx.now.mono, cx.poll.registry()));
         unresolved.into_iter().collect::<BTreeSet<_>>().into_iter().for_each(|address| resolve(cx, address));
-        let due = self.links.wake_at().into_iter().chain(self.broadcasts.wake_at()).min();
+        let due = self.links.wake_at().into_iter().chain(self.bulk.wake_at()).min();
         self.links_due = due.unwrap_or(Micros(u64::MAX));
     }
 
@@ -217,7 +217,9 @@ impl Peers {
 
     pub fn send(&mut self, cx: &Context<'_>, to: MemberId, message: &PeerMessage) {
         let id = self.next_message_id(cx);
-        let is_queued = self.links.send(cx.now.mono, to, id, message);
+        let is_bulk = Purpose::of(message) == Purpose::Bulk && self.bulk.reaches(to);
+        let links = if is_bulk { &mut self.bulk } else { &mut self.links };
+        let is_queued = links.send(cx.now.mono, to, id, message);
         self.count_sent(cx, id, u32::from(to.0), message, is_queued);
     }
 
@@ -260,15 +262,15 @@ impl Peers {
         cx.publishing
             .take_queued()
             .into_iter()
-            .for_each(|broadcast| self.broadcasts.broadcast(cx.now.mono, broadcast));
-        self.broadcasts.flush(cx.now.mono, cx.view.as_deref());
-        self.broadcasts.backlog_bytes(cx.now.mono)
+            .for_each(|broadcast| self.bulk.broadcast(cx.now.mono, broadcast));
+        self.bulk.flush(cx.now.mono, cx.view.as_deref());
+        self.bulk.backlog_bytes(cx.now.mono)
     }
 
     /// Writes to the links, and publishes the trace of this turn.
     pub fn flush(&mut self, cx: &Context<'_>) {
         self.links.flush(cx.now.mono, cx.view.as_deref());
-        self.broadcasts.flush(cx.now.mono, cx.view.as_deref());
+        self.bulk.flush(cx.now.mono, cx.view.as_deref());
         let words = self.trace.take();
         if cx.shared.is_listened_to() {
             cx.shared.publish_trace(words);

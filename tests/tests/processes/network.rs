@@ -1,8 +1,10 @@
 //! Trouble with networks: lost packets, names with several addresses, addresses that mean nothing elsewhere, and a
 //! proxy in front of the admin port.
 
+use crate::backup::bytes_of;
 use kvorum_tests::cluster::{Cluster, Status, wait_whole};
 use kvorum_tests::http::request;
+use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::Reply;
@@ -120,4 +122,31 @@ fn a_named_proxy_may_stand_before_the_admin_port() {
     assert_eq!(asked("kv.example", Some("https://kv.example")), 200);
     assert_eq!(asked("other.example", None), 403);
     assert_eq!(asked("kv.example", Some("https://other.example")), 403);
+}
+
+/// The link needs 16 seconds for these values on a machine of any speed. Votes and probes must not wait behind them.
+#[test]
+fn a_burst_of_available_writes_on_a_narrow_link_takes_no_node_down() {
+    in_own_network("network::a_burst_of_available_writes_on_a_narrow_link_takes_no_node_down", |network| {
+        let far = FarHost::new(network);
+        let cluster = Cluster::between(&[NEAR, FAR], &far);
+        if !far.narrow("2mbit") {
+            return say("SKIPPED: a link cannot be narrowed here, so a burst was not tried");
+        }
+        let (mut burst, mut counter) = (cluster[0].client(), cluster[0].client());
+        assert_eq!(counter.ask(&["SELECT", "1"]).unwrap(), Reply::ok());
+        for key in 0..200 {
+            burst.push(&[b"SET", format!("k{key}").as_bytes(), &bytes_of(key, 20_000)]);
+        }
+        burst.flush().unwrap();
+        // Most of them outlast the request time, and end in doubt.
+        (0..200).for_each(|_| drop(burst.receive().unwrap()));
+
+        for count in 1..=20 {
+            assert_eq!(counter.ask(&["INCR", "count"]).unwrap().integer(), Some(count));
+        }
+        for node in &cluster.nodes {
+            assert!(!node.log().contains(" is down"), "{}", node.log());
+        }
+    });
 }
