@@ -88,6 +88,8 @@ pub struct Transport {
 
 #[derive(Debug, Clone)]
 struct Link {
+    /// Older heartbeats went to a peer that was gone afterwards, so their delay says nothing about a queue.
+    made_at: Micros,
     contact: Contact,
     heartbeats: Heartbeats,
     outgoing: Outgoing,
@@ -171,6 +173,7 @@ impl Transport {
 
     fn link_mut(&mut self, lane: Lane) -> &mut Link {
         self.links.entry(lane).or_insert_with(|| Link {
+            made_at: self.now,
             contact: Contact::default(),
             heartbeats: Heartbeats::default(),
             outgoing: Outgoing::new(Window::new(self.chunk_bytes)),
@@ -411,7 +414,7 @@ impl Transport {
             link.heartbeats.on_ack(packet.op);
             if !packet.is_degraded {
                 // A heartbeat is named by the time at which it was sent, and 0 names none.
-                let sent_at = (packet.op != 0).then(|| Micros(packet.op).max(resumed_at));
+                let sent_at = (packet.op != 0).then(|| Micros(packet.op).max(resumed_at).max(link.made_at));
                 link.contact.on_heartbeat_ack(now, sent_at, busy_ms);
             }
         }

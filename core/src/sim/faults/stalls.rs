@@ -94,3 +94,34 @@ fn pause(script: &mut Script, random: &mut Random, nodes: &[NodeIndex], at: Micr
     nodes.iter().for_each(|node| script.push(end, Action::Resume(*node)));
     end
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The leader acknowledges the heartbeats of its first pause seconds late. That is no queue on its link, for
+    /// which the others would wait longer at its second pause.
+    #[test]
+    fn a_leader_that_pauses_again_at_once_is_replaced_as_soon_as_the_first_time() {
+        for seed in [2, 4] {
+            let options = Options { nodes: 5, ..options(seed) };
+            let mut script = starts(&options);
+            script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Single) });
+            let (formed, nodes) = form(&options, &script, |_| key_of(0, ""));
+            for (millis, action) in [
+                (0, Action::Load(options.load)),
+                (0, Action::Strain(Strain::Patient)),
+                (0, Action::Strain(Strain::Progress(800))),
+                (1_000, Action::Pause(nodes[0])),
+                (3_500, Action::Resume(nodes[0])),
+                (3_680, Action::Pause(nodes[0])),
+                (6_500, Action::Resume(nodes[0])),
+                (7_500, Action::Heal),
+                (7_500, Action::Load(0)),
+            ] {
+                script.push(formed + Micros::from_millis(millis), action);
+            }
+            assert_eq!(crate::sim::run(options, script).violations, [], "seed {seed}");
+        }
+    }
+}
