@@ -283,6 +283,15 @@ mod tests {
         assert_clean_in(Mark::ViewMeetsProposer, 54_352);
     }
 
+    /// The burst holds probes up, so nodes are reported down although they are heard. If their journals changed
+    /// leaders for that, the promises and repeated steps would double the time that the burst needs.
+    #[test]
+    fn a_leader_that_is_heard_is_not_displaced_when_it_is_reported_down() {
+        let options = options(899_455_000_127);
+        let script = script(&options);
+        assert_eq!(run(options, script).violations, []);
+    }
+
     /// Requests that succeed only after healing must not count.
     #[test]
     fn a_run_whose_requests_take_too_long_makes_no_progress() {

@@ -8,6 +8,7 @@ use crate::data::context::Context;
 use crate::data::store::{ByJournal, JournalId};
 use crate::data::timers::transfer_time;
 use crate::data::timing::HAND_BACK_AFTER;
+use crate::data::transport::Health;
 use crate::message::JournalMessage as Message;
 
 #[derive(Debug, Clone, Default)]
@@ -42,9 +43,10 @@ impl Leadership {
     pub fn working_leader(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
         let (leader, at) = self.0.get(id)?.leader?;
         let open = cx.store.journal(id).accepted.values().next_back().map(|(_, step)| step.bytes());
+        let is_there = cx.transport.health(leader, id.partition) != Health::Gone;
         let is_working = match cx.now().mono.since(at) {
             age if age < transfer_time(open) => !cx.view().unreachable.contains(&leader),
-            age => age < cx.transport.patience(leader, id.partition) && cx.view().is_usable(leader),
+            age => age < cx.transport.patience(leader, id.partition) && is_there,
         };
         (is_working && !cx.has_bug(Bug::WorkingProposerDisplaced)).then_some(leader)
     }
