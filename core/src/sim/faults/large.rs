@@ -237,7 +237,7 @@ impl Draft {
         };
         pairs.iter().for_each(|(begin, _)| self.act(begin.clone()));
         (0..self.random.between(1, 3)).for_each(|_| self.fill(FILL_COUNT));
-        // The writes through that node time out. They would fill its link when it is back.
+        // The writes through a node that is cut off time out. They would fill its link when it is back.
         self.wait(1_200, 1_200);
         pairs.into_iter().for_each(|(_, end)| self.act(end));
     }

@@ -99,8 +99,10 @@ impl Steady {
         }
     }
 
+    /// A paused node gets none of these writes. It would carry them all out when it goes on.
     fn fill(&mut self, cx: &mut Context<'_>, count: u32) {
-        let running = cx.cluster.running();
+        let mut running = cx.cluster.running();
+        running.retain(|node| !cx.cluster.hosts[usize::from(node.0)].is_paused);
         for (number, node) in (0..u64::from(count)).zip(running.iter().cycle()) {
             let key = key_of(number % u64::from(self.journals.max(1)), &format!("fill{number}"));
             let value: Vec<u8> =
