@@ -54,7 +54,7 @@ pub fn dot(cx: &mut Context, spec: &mut PutSpec, at: Target<'_>, may_stamp: bool
         && let Some(repeated) = cell.repeated_by(&body, seen)
         && !cx.has_bug(Bug::RepeatedPutAddsSibling)
     {
-        return put_again(cx, spec, at, cell, repeated);
+        return put_again(cx, spec, at, (cell, repeated), may_stamp);
     }
     let cover = spec.context.as_ref().map_or(Cover::Held, Cover::Context);
     // One stamp on two values: a clock went back over a restart before its ceiling was durable. The later put takes
@@ -118,13 +118,21 @@ fn put_again(
     cx: &mut Context,
     spec: &mut PutSpec,
     at: Target<'_>,
-    cell: &Cell,
-    repeated: &Sibling,
+    (cell, repeated): (&Cell, &Sibling),
+    may_stamp: bool,
 ) -> Dotted {
-    let stamp = core::mem::replace(&mut spec.stamp, repeated.stamp);
+    let mut stamp = core::mem::replace(&mut spec.stamp, repeated.stamp);
     let at_ms = spec.expiry.at_ms(repeated.expires_at_ms());
     if at_ms == repeated.expires_at_ms() {
         return Dotted::Duplicate;
+    }
+    // Under an earlier stamp the new expiry would lose, and the put would be acknowledged without it.
+    if let Some(mark) = repeated.expiry.filter(|mark| mark.stamp >= stamp) {
+        if !may_stamp {
+            return Dotted::Behind(mark.stamp);
+        }
+        cx.observe(mark.stamp.hlc);
+        stamp = cx.stamp();
     }
     let mut cell = cell.clone();
     cell.set_expiry(repeated.dot, expiry_mark(cx, stamp, spec.expiry, Some(repeated)));

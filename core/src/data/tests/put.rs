@@ -1,11 +1,11 @@
 //! Puts: when one is done, and what becomes of one that meets a newer write.
 
-use super::alone::{Alone, outrun, set, write};
+use super::alone::{Alone, cell, outrun, set, write};
 use super::world::{Sent, World, is_done};
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId};
 use crate::data::{Expiry, Input, Op, Refusal, Reply, WriteReply};
-use crate::message::{DataMessage, Forward, ForwardAnswer, ReadAnswer, RefusedWhy, WriteAnswer};
-use crate::version::{Cell, Hlc, Stamp};
+use crate::message::{DataMessage, Forward, ForwardAnswer, ReadAnswer, Reason, RefusedWhy, WriteAnswer};
+use crate::version::{Cell, ExpiryMark, Hlc, Resolve, Stamp, VersionVector};
 use alloc::vec;
 use bytes::Bytes;
 
@@ -226,6 +226,39 @@ fn restarts_of_the_only_member_leave_no_trace_in_a_key() {
     assert_eq!(actors(1), 1);
     // Another member may hold what one of these wrote.
     assert!(actors(3) >= 20);
+}
+
+#[test]
+fn a_put_that_is_sent_again_has_to_outrun_an_expiry_that_was_set_meanwhile() {
+    let mut node = Alone::new(2, &[]);
+    node.arrange(|topology| topology.keyspaces[0].resolve = Resolve::Siblings);
+    let (key, wall) = (node.key(), node.now.wall.as_millis());
+    let mut expiring = Cell::decode(&cell(Some(b"v"))).unwrap();
+    let mark = ExpiryMark { stamp: stamp_at(wall), at_ms: Some(wall + 3_000) };
+    assert!(expiring.set_expiry(expiring.siblings()[0].dot, mark));
+    assert_eq!(node.hold(Reason::Client, &key, &expiring.to_bytes()), Some(WriteAnswer::Held));
+    let mut put_again = |op, millis| {
+        let put = Forward {
+            op,
+            epoch: Epoch(1),
+            keyspace: KeyspaceId(0),
+            key: key.clone(),
+            stamp: stamp_at(millis),
+            value: Some("v".into()),
+            context: Some(VersionVector::default()),
+            expiry: Expiry::Never.into(),
+            w: 2,
+            lifetime_ms: 1_000,
+            is_final: false,
+        };
+        node.hear(1, PartitionId(0), DataMessage::Forward(put))
+    };
+
+    let behind = DataMessage::ForwardAnswer { op: 1, answer: ForwardAnswer::Behind(mark.stamp) };
+    assert_eq!(put_again(1, wall - 100), [behind]);
+    put_again(2, wall + 1);
+    let Some(ReadAnswer::Cell(held)) = node.holds(None, &key) else { panic!("the key is held") };
+    assert_eq!(Cell::decode(&held).unwrap().siblings()[0].expires_at_ms(), None);
 }
 
 #[test]
