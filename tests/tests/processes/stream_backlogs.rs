@@ -158,8 +158,7 @@ fn read_in_all_ways(client: &mut Client, count: usize) {
     claim_all(client, "g bob", count);
 }
 
-/// It races the 30 s that a request waits at most. On an overloaded machine a read can outlast them, which is a
-/// fault in `docs/known-issues.md`.
+/// On an overloaded machine one read takes over half of the minute that the test's client waits for a reply.
 // Tier: long
 #[test]
 fn a_group_gets_through_a_million_entries_on_a_quiet_machine() {
