@@ -235,7 +235,8 @@ fn a_crash_or_a_backup_in_the_middle_of_a_large_step_finds_all_of_it_or_nothing(
 // Tier: long
 #[test]
 fn a_write_that_waits_too_long_behind_scripts_is_told_why() {
-    let cluster = Cluster::start(1, &[]);
+    // The write is given up after six times this, which must be within the client's patience.
+    let cluster = Cluster::start(1, &["--transaction-time", "5000"]);
     let mut slow: Vec<Client> = (0..8).map(|_| client(&cluster[0], "1")).collect();
     slow.iter_mut().for_each(|client| send(client, &["EVAL", ENDLESS, "1", "{a}k"]));
     until_true(PATIENCE, "a script is at a worker", || job_count(&cluster.nodes) > 0.0);
