@@ -440,7 +440,7 @@ impl List {
             self.critical(
                 Code::NoQuorum,
                 format!("{message}: no answer from {silent}"),
-                Remedy::StartOrRemoveAll,
+                start_or_remove(view, |member| is_silent(member.id) && !member.is_given_up()),
             );
         } else if !view.extension.merging.is_empty() {
             let (count, all) = (view.extension.merging.len(), topology.partitions.len());
@@ -579,15 +579,17 @@ impl List {
                 Remedy::CorrectWrongClock,
             );
         }
-        let is_missing = |member: &Member| !member.away && view.liveness_of(member.id) == Liveness::Down;
-        let missing = names(view, |member| {
-            is_missing(member) && !member.is_given_up() && !facts.older.contains(&member.id)
-        });
-        if !missing.is_empty() {
+        let is_missing = |member: &Member| {
+            let is_down = view.liveness_of(member.id) == Liveness::Down;
+            is_down && !member.away && !member.is_given_up() && !facts.older.contains(&member.id)
+        };
+        let missing = names(view, is_missing);
+        // A member that is down has its own warning. This one comes when data has really been kept for it.
+        if !missing.is_empty() && facts.uncollected_seconds > UNCOLLECTED_SECONDS_MAX {
             self.warning(
                 Code::RemovalHeldUp,
                 format!("{stays} until {missing} is back or removed"),
-                Remedy::StartOrRemoveIt,
+                start_or_remove(view, is_missing),
             );
         } else if facts.unconfirmed_seconds > UNCOLLECTED_SECONDS_MAX {
             self.warning(
@@ -623,6 +625,15 @@ fn differing_clocks(now: Now, view: &ClusterView, by_ms: u64) -> impl Iterator<I
         let member = view.topology.member(*member).filter(|_| view.liveness_of(*member) != Liveness::Down)?;
         Some((member, ahead_ms)).filter(|_| ahead_ms.unsigned_abs() > by_ms)
     })
+}
+
+/// The advice for some members that do not answer. It names the member if there is only one.
+fn start_or_remove(view: &ClusterView, is_missing: impl Fn(&Member) -> bool) -> Remedy {
+    let mut missing = view.topology.members.iter().filter(|member| is_missing(member));
+    match (missing.next(), missing.next()) {
+        (Some(member), None) => Remedy::StartOrRemove(member.name.clone()),
+        _ => Remedy::StartOrRemoveAll,
+    }
 }
 
 /// The names of some members, separated by commas.

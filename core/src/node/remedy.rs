@@ -36,8 +36,6 @@ pub enum Remedy {
     Wait,
     /// Start the members that do not answer, or remove them.
     StartOrRemoveAll,
-    /// Start the member that holds up garbage collection, or remove it.
-    StartOrRemoveIt,
     /// Start this member, or remove it.
     StartOrRemove(String),
     /// Start these members, or merge without them.
@@ -123,9 +121,6 @@ impl fmt::Display for Remedy {
                 f,
                 "start these nodes, or run `kvorum node remove NAME` for each that is gone for good"
             ),
-            Remedy::StartOrRemoveIt => {
-                write!(f, "start it, or run `kvorum node remove NAME` if it is gone for good")
-            }
             Remedy::StartOrRemove(name) => {
                 write!(f, "start it, or run `kvorum node remove {name}` if it is gone for good")
             }

@@ -82,7 +82,6 @@ impl World {
                 _ => _ = self.start_members(&view),
             },
             Remedy::StartOrRemoveAll
-            | Remedy::StartOrRemoveIt
             | Remedy::StartOrMergeWithout(_)
             | Remedy::StartOrLowerQuorum(_)
             | Remedy::KeepOthersRunning => _ = self.start_members(&view),
