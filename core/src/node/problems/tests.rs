@@ -28,8 +28,10 @@ fn a_healthy_node_has_no_problems() {
 fn one_dead_member_of_three_names_node_remove() {
     let mut view = cluster(3);
     view.view.liveness = vec![(MemberId(2), Liveness::Down)];
-    assert_eq!(codes(&view), [Code::MemberDown, Code::RemovalHeldUp]);
-    assert!(list(&view)[0].next_step.contains("`kvorum node remove n2`"));
+    assert_eq!(codes(&view), [Code::MemberDown]);
+    let later = problems(NOW, Some(&view), &Facts { uncollected_seconds: 601, ..Facts::default() });
+    assert_eq!(later.iter().map(|it| it.code).collect::<Vec<_>>(), [Code::MemberDown, Code::RemovalHeldUp]);
+    assert!(later.iter().all(|problem| problem.next_step.contains("`kvorum node remove n2`")));
 }
 
 #[test]
