@@ -10,9 +10,10 @@ use std::net::IpAddr;
 
 /// Refuses what a page of another origin made a browser send, which would say the password by itself.
 ///
-/// A name in `Host` other than those this node is known by is a rebound one; an `Origin` that is no member's admin
-/// address is a foreign page. Programs send neither a foreign `Host` nor any `Origin`. Names of `--admin-name` are this
-/// node's too: a proxy, perhaps one that speaks TLS, answers to them.
+/// A name in `Host` other than those this node is known by is a rebound one. An `Origin` must be that `Host`,
+/// as it is through a tunnel, or a member's admin address; any other is a foreign page. Programs send neither
+/// a foreign `Host` nor any `Origin`. Names of `--admin-name` are this node's too: a proxy, perhaps one that
+/// speaks TLS, answers to them.
 pub async fn guard(State(admin): State<Admin>, request: Request, next: Next) -> Response {
     match check(&admin, request.headers()) {
         Ok(()) => next.run(request).await,
@@ -101,9 +102,10 @@ fn check(admin: &Admin, headers: &HeaderMap) -> Result<(), &'static str> {
         let is_named = names.iter().any(|name| is_page_of(origin, name, own));
         let scheme = if admin.shared.settings.certificates.is_on() { "https://" } else { "http://" };
         let mut known = members.chain([own.as_str()]);
-        if !is_named && !known.any(|known| is_origin_of(origin, scheme, known)) {
+        let is_same_origin = text(header::HOST)?.is_some_and(|host| is_same_origin(origin, scheme, host));
+        if !is_same_origin && !is_named && !known.any(|known| is_origin_of(origin, scheme, known)) {
             return Err(
-                "the Origin header is neither a member's admin address nor an --admin-name of this node\n",
+                "the Origin header is neither the Host, nor a member's admin address, nor an --admin-name of this node\n",
             );
         }
     }
@@ -127,6 +129,10 @@ fn is_own_host(host: &str, own: &str) -> bool {
     name.parse::<IpAddr>().is_ok()
         || name.eq_ignore_ascii_case("localhost")
         || name.eq_ignore_ascii_case(split(own).0)
+}
+
+fn is_same_origin(origin: &str, scheme: &str, host: &str) -> bool {
+    origin.strip_prefix(scheme).is_some_and(|address| address.eq_ignore_ascii_case(host))
 }
 
 /// The same port, and the same host or another name of loopback.

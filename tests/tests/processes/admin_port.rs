@@ -81,6 +81,22 @@ fn a_foreign_host_or_origin_is_refused_whatever_is_asked() {
 }
 
 #[test]
+fn a_page_that_came_through_a_tunnel_is_served_and_its_neighbours_are_not() {
+    let cluster = Cluster::start(1, &[]);
+    let asked = |host: &str, origin: &str| {
+        let headers = [("Host", host), ("Origin", origin)];
+        request(cluster[0].admin, "PUT", "/kv/k", &headers, b"v").unwrap().status < 300
+    };
+    for host in ["localhost:8080", "127.0.0.1:8080", "[::1]:8080", "192.0.2.7:8080", "localhost"] {
+        assert!(asked(host, &format!("http://{host}")), "{host}");
+    }
+    for origin in ["http://localhost:3000", "http://localhost", "https://localhost:8080", "null"] {
+        assert!(!asked("localhost:8080", origin), "{origin}");
+    }
+    assert!(!asked("evil.example:8080", "http://evil.example:8080"));
+}
+
+#[test]
 fn events_begin_with_a_snapshot_and_go_on_with_records() {
     let cluster = Cluster::start(2, &["--partitions", "64"]);
     // A page of any member may listen to each of them.
