@@ -277,8 +277,15 @@ export interface ClusterOptions extends LoadOptions {
    * without a majority nothing is read or written. Then `r`, `w` and `resolve` are left out.
    */
   mode?: Mode;
-  /** With `mode: "strong"`: all keys have the same owners, so a command may name any keys, as with `--mode redis` (default false). */
+  /**
+   * All keys of the first strong database have the same owners, so a command may name any keys, as with `--mode redis` (default
+   * false). That is database 0 with `mode: "strong"`, and otherwise database 1.
+   */
   single?: boolean;
+  /** How owners are chosen (default "balanced"). "ring" is consistent hashing: the first `n` nodes clockwise. */
+  placement?: "balanced" | "ring";
+  /** With `placement: "ring"`: the virtual nodes of each node, 1 to 1,024 (default 128). */
+  tokens?: number;
   /** Q, a power of two from 64 to 16,384 (default 64). */
   partitions?: number;
   /** Bytes of a memtable: small ones make flushes and compactions happen soon (default 64 KiB). */
@@ -441,6 +448,9 @@ export interface ResolvedOptions {
   resolve: Resolve;
   mode?: Mode;
   single?: true;
+  /** Both are absent with the balanced placement. */
+  placement?: "ring";
+  tokens?: number;
   partitions: number;
   memtableBytes: number;
   /** Options were drawn from the seed. */
@@ -512,6 +522,8 @@ export interface NodeSummary {
   reporters: number[];
   reportersNeeded: number;
   partitions: number;
+  /** The partitions in which its tokens lie, sorted. Absent with the balanced placement. */
+  tokens?: number[];
   memtableBytes: number;
   memtableBytesMax: number;
   hints: number;

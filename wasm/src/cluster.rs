@@ -12,7 +12,7 @@ use crate::answer;
 use bytes::Bytes;
 use js_sys::Float64Array;
 use kvorum_core::base::{KeyspaceId, Micros, VecSet};
-use kvorum_core::ring::Mode;
+use kvorum_core::ring::{Mode, Placement};
 use kvorum_core::sim::{
     Action, GuestAsk, GuestNumber, LAST_ANSWERS, Line, NodeIndex, Options, Profile, Rest, Script, Strain,
     Verdict, World, calm_script,
@@ -70,13 +70,15 @@ pub struct Calm {
     /// Bytes of a memtable.
     #[wasm_bindgen(js_name = memtableBytes)]
     pub memtable_bytes: u32,
-    /// All keys of the strong keyspace share one journal.
+    /// All keys of the first strong keyspace share one journal.
     pub single: bool,
+    /// The tokens of each node on the ring; 0 for the balanced placement.
+    pub tokens: u16,
 }
 
 #[wasm_bindgen]
 impl Calm {
-    /// All but `single`, in the order of the fields.
+    /// All but `single` and `tokens`, in the order of the fields.
     #[wasm_bindgen(constructor)]
     pub fn new(
         nodes: u8,
@@ -87,7 +89,7 @@ impl Calm {
         partitions: u16,
         memtable_bytes: u32,
     ) -> Calm {
-        Calm { nodes, n, r, w, concurrent, partitions, memtable_bytes, single: false }
+        Calm { nodes, n, r, w, concurrent, partitions, memtable_bytes, single: false, tokens: 0 }
     }
 }
 
@@ -107,6 +109,10 @@ struct Resolved {
     drawn: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     single: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    placement: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tokens: Option<u16>,
 }
 
 #[wasm_bindgen]
@@ -146,6 +152,9 @@ impl Cluster {
         let mut script = script.map_or_else(|| Ok(calm_script(&options)), |text| Script::parse(&text))?;
         if calm.single && !is_single(&script) {
             script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Single) });
+        }
+        if calm.tokens > 0 && script.placement() == Placement::Balanced {
+            script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Ring(calm.tokens)) });
         }
         Ok(Cluster::new(options, script, false))
     }
@@ -243,6 +252,7 @@ impl Cluster {
     /// What it was made with.
     pub fn options(&self) -> Result<JsValue, Fault> {
         let options = &self.options;
+        let ring = Some(self.world.script().placement()).filter(|it| *it != Placement::Balanced);
         picture(&Resolved {
             seed: options.seed.to_string(),
             nodes: options.node_count(),
@@ -254,7 +264,9 @@ impl Cluster {
             partitions: options.partitions,
             memtable_bytes: options.memtable_bytes,
             drawn: self.is_drawn,
-            single: options.mode == Mode::Strong && is_single(self.world.script()),
+            single: is_single(self.world.script()),
+            placement: ring.map(Placement::name),
+            tokens: ring.map(Placement::token_count),
         })
     }
     /// What the checkers say.

@@ -3,7 +3,9 @@
 
 use crate::base::{Epoch, KeyspaceId, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::{Durability, Extension, Keyspace, Member, Mode, PartitionState, Settings, Topology};
+use crate::ring::{
+    Durability, Extension, Keyspace, Member, Mode, PartitionState, Placement, Settings, Topology,
+};
 use crate::version::Resolve;
 use alloc::{string::String, vec, vec::Vec};
 
@@ -26,6 +28,8 @@ pub struct Birth {
     pub lineage: u64,
     /// Q, the number of partitions: a power of two, fixed for the life of the cluster.
     pub partitions: u16,
+    /// How the owners of partitions are chosen.
+    pub placement: Placement,
     /// Replicas of each key.
     pub n: u8,
     /// Answers that a read waits for.
@@ -38,7 +42,7 @@ pub struct Birth {
     pub durability: Durability,
     /// What keyspace 0 promises.
     pub mode: Mode,
-    /// Whether all keys of keyspace 0 share one journal.
+    /// Whether all keys of the first strong keyspace share one journal.
     pub is_single: bool,
     /// Whether it stands in for one Redis: all keyspaces are single.
     pub is_standalone: bool,
@@ -49,10 +53,15 @@ pub struct Birth {
 impl Birth {
     /// What goes with the first topology, whose founder speaks up to that peer protocol.
     pub fn extension(self, protocol: u16) -> Extension {
+        let first_strong = if self.mode == Mode::Strong { KeyspaceId(0) } else { Keyspace::STRONG };
         Extension {
             protocol,
-            single: if self.is_standalone { u16::MAX } else { u16::from(self.is_single) },
-            settings: Settings { standalone: self.is_standalone, ..Settings::default() },
+            single: if self.is_standalone { u16::MAX } else { u16::from(self.is_single) << first_strong.0 },
+            settings: Settings {
+                standalone: self.is_standalone,
+                placement: self.placement,
+                ..Settings::default()
+            },
             ..Extension::default()
         }
     }

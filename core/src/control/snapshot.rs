@@ -59,7 +59,7 @@ pub struct MemberSnapshot {
     pub is_unreachable: bool,
     /// It lost its store and is being refilled.
     pub refilling: bool,
-    /// It holds no partition yet.
+    /// It holds no partition yet, and waits for some.
     pub joining: bool,
     /// As it names itself.
     pub incarnation: u64,
@@ -98,7 +98,7 @@ impl MemberSnapshot {
             liveness: suspicions.liveness_of(now, id),
             is_unreachable: detector.is_unreachable(id),
             refilling: member.refilling,
-            joining: partition_count == 0 && !member.leaving,
+            joining: partition_count == 0 && !member.leaving && topology.is_receiving(id),
             incarnation: if is_me { detector.incarnation() } else { suspicions.incarnation_of(id) },
             epoch: if is_me { topology.epoch } else { suspicions.epoch_of(id) },
             heard_ms_ago: suspicions.heard_at(id).map(|at| now.since(at).as_millis()),

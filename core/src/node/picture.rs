@@ -83,6 +83,9 @@ pub struct NodeSummary {
     pub reporters_needed: u32,
     /// Partitions of which it is an owner.
     pub partitions: u32,
+    /// The partitions in which its tokens lie, sorted. It has none with the balanced placement.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tokens: Vec<u16>,
     /// Bytes of its memtables.
     pub memtable_bytes: u64,
     /// A flush is due at so many.
@@ -275,7 +278,12 @@ impl Places {
 
 impl ClusterPicture {
     /// What one member knows of all. Sizes of others than itself are for their own pictures to fill in.
-    pub fn seen_by(view: &View, seen: &control::Snapshot, places: &Places, now: Micros) -> ClusterPicture {
+    pub fn seen_by(
+        view: &ClusterView,
+        seen: &control::Snapshot,
+        places: &Places,
+        now: Micros,
+    ) -> ClusterPicture {
         let keyspace = view.topology.keyspaces.first();
         let partitions = &view.topology.partitions;
         let moving = partitions.iter().enumerate().filter(|(_, state)| !state.next.is_empty());
@@ -286,6 +294,8 @@ impl ClusterPicture {
                 continue;
             };
             *node = NodeSummary::of(member, places, seen.members.len());
+            let (placement, count) = (view.extension.settings.placement, view.topology.partition_count());
+            node.tokens = placement.token_partitions(&member.name, count).iter().map(|it| it.0).collect();
         }
         ClusterPicture {
             now_us: now.0,
@@ -320,6 +330,7 @@ impl NodeSummary {
             reporters: Vec::new(),
             reporters_needed: 0,
             partitions: 0,
+            tokens: Vec::new(),
             memtable_bytes: 0,
             memtable_bytes_max: 0,
             hints: 0,

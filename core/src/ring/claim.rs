@@ -27,7 +27,7 @@ impl Claimants<'_> {
         self.heirs.iter().find(|(gone, _)| *gone == id).map_or(id, |(_, heir)| *heir)
     }
     /// For each member a number that it shares with those of its zone.
-    fn zones(&self) -> Vec<usize> {
+    pub(super) fn zones(&self) -> Vec<usize> {
         let first = |index: usize| {
             let zone = self.members[index].1;
             let same = self.members.iter().position(|(_, other)| *other == zone && !zone.is_empty());
@@ -379,7 +379,7 @@ fn rank(partition: usize, salt: u64) -> u64 {
     checksum_seeded(&(partition as u32).to_le_bytes(), salt)
 }
 
-fn report(old: &[Vec<MemberId>], owners: &[Vec<MemberId>], members: &[MemberId]) -> ClaimReport {
+pub(super) fn report(old: &[Vec<MemberId>], owners: &[Vec<MemberId>], members: &[MemberId]) -> ClaimReport {
     let share = |member: &MemberId| Share { member: *member, primaries: 0, replicas: 0, gained: 0, lost: 0 };
     let mut report = ClaimReport { shares: members.iter().map(share).collect(), ..ClaimReport::default() };
     for (before, after) in old.iter().zip(owners) {

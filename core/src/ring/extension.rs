@@ -41,7 +41,7 @@ pub struct Extension {
     pub recovered_epoch: Epoch,
     /// A bit for each strong keyspace whose keys are all in one partition.
     pub single: u16,
-    /// Members that have not owned a partition since they were admitted, sorted. No write has counted on them alone.
+    /// Members that still wait for their first partition, sorted. No write has counted on them alone.
     pub newcomers: Vec<MemberId>,
     /// The members that vote on the next topology, sorted. Empty until format 3 has decided them.
     pub voters: Vec<MemberId>,

@@ -1,9 +1,9 @@
 //! The hash ring: maps keys to slots, slots to partitions, and partitions to their owners.
 //!
 //! `ring` knows no values, no clocks and no sockets. A [`View`] carries liveness, but it is never judged here. Read
-//! `slot`, `topology` and `view` first; `claim` then says how partitions are shared out. `extension`,
-//! `settings`, `ancestry`, `fence` and `cluster_view` are wiring between the control plane and the shards,
-//! and no part of the crate's stable interface.
+//! `slot`, `topology` and `view` first; `claim` and `placement` then say how partitions are shared out.
+//! `placement`, `extension`, `settings`, `ancestry`, `fence` and `cluster_view` are wiring between the control
+//! plane and the shards, and no part of the crate's stable interface.
 
 mod slot;
 mod topology;
@@ -15,6 +15,7 @@ mod cluster_view;
 mod extension;
 #[doc(hidden)]
 pub mod fence;
+mod placement;
 mod report;
 mod settings;
 
@@ -30,6 +31,8 @@ pub use cluster_view::{
 };
 #[doc(hidden)]
 pub use extension::{EXTENSION_PROTOCOL, Extension, PutBack};
+#[doc(hidden)]
+pub use placement::{Placement, TOKEN_COUNT_DEFAULT, TOKEN_COUNT_MAX};
 pub use report::Report;
 #[doc(hidden)]
 pub use settings::{CacheLimits, EvictionPolicy, Settings};

@@ -1,13 +1,18 @@
 //! Settings of a whole cluster and of its keyspaces that the released types have no fields for.
 //!
 //! ```text
-//!  ├ standalone u8 ┼ keyspace events u16 ┼ count ┼ limits … ┼ [random u16] ┤
+//!  ├ flags u8 ┼ keyspace events u16 ┼ count ┼ limits … ┼ [random u16] ┼ [tokens u16] ┤
+//!  flags:   1 for standalone, 2 if the tokens of a ring follow
 //!  limits:  ├ keyspace u8 ┼ bytes varint ┼ lifetime varint ┤
-//!  random:  a bit for each keyspace that evicts at random. It is left out if 0, as protocol 5 needs.
+//!  random:  a bit for each keyspace that evicts at random. It is left out if 0 and last, as protocol 5 needs.
 //! ```
 
+use super::placement::{Placement, TOKEN_COUNT_MAX};
 use crate::base::{BTreeMap, DecodeError, KeyspaceId, Reader, Writer};
 use serde::{Deserialize, Serialize};
+
+const STANDALONE: u8 = 1;
+const RING: u8 = 2;
 
 /// See the module.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,6 +23,8 @@ pub struct Settings {
     pub keyspace_events: u16,
     /// Of the keyspaces that have any.
     pub limits: BTreeMap<KeyspaceId, CacheLimits>,
+    /// How the owners of partitions are chosen.
+    pub placement: Placement,
 }
 
 /// What makes a strong keyspace a cache. 0 is no limit.
@@ -69,20 +76,28 @@ impl Settings {
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
         let random = self.encode_limits(w);
-        if random != 0 {
-            w.u16(random);
+        if random != 0 || self.placement != Placement::Balanced {
+            self.encode_tail(random, w);
         }
     }
 
     /// Appends its bytes with none left out, so that others can follow.
     pub fn encode_whole(&self, w: &mut Writer<'_>) {
         let random = self.encode_limits(w);
+        self.encode_tail(random, w);
+    }
+
+    fn encode_tail(&self, random: u16, w: &mut Writer<'_>) {
         w.u16(random);
+        if let Placement::Ring(token_count) = self.placement {
+            w.u16(token_count.get());
+        }
     }
 
     /// Appends all that comes before `random`, and returns that.
     fn encode_limits(&self, w: &mut Writer<'_>) -> u16 {
-        w.u8(u8::from(self.standalone));
+        let ring = if self.placement == Placement::Balanced { 0 } else { RING };
+        w.u8(if self.standalone { STANDALONE | ring } else { ring });
         w.u16(self.keyspace_events);
         w.varint(self.limits.len() as u64);
         let mut random = 0;
@@ -97,8 +112,12 @@ impl Settings {
 
     /// Reads what [`Settings::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Result<Settings, DecodeError> {
-        let mut settings =
-            Settings { standalone: r.u8()? != 0, keyspace_events: r.u16()?, ..Settings::default() };
+        let flags = r.u8()?;
+        let mut settings = Settings {
+            standalone: flags & STANDALONE != 0,
+            keyspace_events: r.u16()?,
+            ..Settings::default()
+        };
         for _ in 0..r.count(3)? {
             let keyspace = KeyspaceId(r.u8()?);
             let (bytes_max, ttl_max_ms) = (r.varint()?, r.varint()?);
@@ -108,6 +127,12 @@ impl Settings {
         for keyspace in (0..16).filter(|bit| random >> bit & 1 != 0).map(KeyspaceId) {
             let limits = CacheLimits { evict: EvictionPolicy::Random, ..settings.limits_of(keyspace) };
             settings.set_limits(keyspace, limits);
+        }
+        if flags & RING != 0 {
+            settings.placement = match r.u16()? {
+                token_count @ 1..=TOKEN_COUNT_MAX => Placement::with_tokens(token_count),
+                _ => return Err(r.error("1 to 1024 tokens")),
+            };
         }
         Ok(settings)
     }

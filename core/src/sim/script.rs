@@ -55,7 +55,8 @@
 //!                                        are ready and hear each other. With this line `progress` lets no request fail
 //! at 0s clients HABIT                    the clients are stubborn, hasty, repeating or deleting
 //! at 0s pipelines                        further connections pipeline commands, transactions and flushes
-//! at 0s single                           the cluster is founded with a single keyspace
+//! at 0s single                           the cluster is founded with its first strong keyspace single
+//! at 0s ring TOKENS                      it is founded with the placement `ring`
 //! at 0s cache BYTES                      further clients create a cache of that size, overfill it, and let fields expire
 //! at 5s limits BYTES soonest|random      the cache gets that size, or none with 0, and that policy
 //! at 5s lag MS                           an owner of that cache stores topologies so late; 0 ends it
@@ -367,6 +368,16 @@ pub const NODE_COUNT_MAX: u8 = 128;
 const PARSED_COUNT_MAX: u8 = 50;
 
 impl Script {
+    /// The placement with which the cluster is founded.
+    #[doc(hidden)]
+    pub fn placement(&self) -> crate::ring::Placement {
+        let token_count = self.lines.iter().find_map(|line| match line.action {
+            Action::Strain(Strain::Ring(count)) => Some(count.min(crate::ring::TOKEN_COUNT_MAX)),
+            _ => None,
+        });
+        crate::ring::Placement::with_tokens(token_count.unwrap_or(0))
+    }
+
     /// Whether any line has such an action.
     pub(crate) fn has(&self, is_such: impl Fn(&Action) -> bool) -> bool {
         self.lines.iter().any(|line| is_such(&line.action))
@@ -754,6 +765,7 @@ at 4.5s journals 12
 at 4.5s burst 480
 at 4.5s work 400
 at 4.5s single
+at 4.5s ring 8
 at 4.5s pipelines
 at 4.5s call n1 c7 LPUSH jobs a%20b ''
 at 4.5s disconnect c7

@@ -79,6 +79,10 @@ struct Cluster {
     lineage: String,
     node: String,
     partition_count: u16,
+    /// The value of `--placement`.
+    placement: &'static str,
+    /// The tokens of each member; 0 with the balanced placement.
+    tokens: u16,
     /// The oldest peer protocol that a member may speak; `None` until a cluster of format 0 or 1 has switched to journals.
     protocol: Option<u16>,
     /// The members that the asked node has not heard say its newest protocol, while `protocol` is below that.
@@ -308,6 +312,8 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
         lineage: format!("{:016x}", topology.lineage),
         node: name(view.me),
         partition_count: topology.partition_count(),
+        placement: view.extension.settings.placement.name(),
+        tokens: view.extension.settings.placement.token_count(),
         protocol: view.extension.is_in_force().then_some(view.extension.protocol),
         protocol_waits_for: awaited.into_iter().map(name).collect(),
         keyspaces: topology.named_keyspaces().cloned().collect(),

@@ -11,7 +11,7 @@ use super::keys::{Entry, Seal};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use kvorum_core::base::{KeyspaceId, Reader, checksum};
 use kvorum_core::data::BackedUp;
-use kvorum_core::ring::{CacheLimits, Extension, Settings, Topology};
+use kvorum_core::ring::{CacheLimits, Extension, Placement, Settings, TOKEN_COUNT_MAX, Topology};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +41,9 @@ pub struct Manifest {
     /// The cluster was created with `--mode redis`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     standalone: bool,
+    /// The tokens of each member with `--placement ring`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    tokens: Option<u16>,
     /// See [`Settings::keyspace_events`].
     #[serde(default)]
     keyspace_events: u16,
@@ -85,6 +88,7 @@ impl Manifest {
             at_risk: BTreeSet::new(),
             single: 0,
             standalone: false,
+            tokens: None,
             keyspace_events: 0,
             caches: BTreeMap::new(),
             key_counts: topology.keyspaces.iter().map(|keyspace| (keyspace.id.0, 0)).collect(),
@@ -97,15 +101,17 @@ impl Manifest {
     pub fn set_extension(&mut self, Extension { single, settings, .. }: &Extension) {
         (self.single, self.standalone, self.keyspace_events) =
             (*single, settings.standalone, settings.keyspace_events);
+        self.tokens = Some(settings.placement.token_count()).filter(|count| *count > 0);
         self.caches = settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect();
     }
     /// What was noted so.
     pub fn extension(&self) -> Extension {
         let Manifest { single, standalone, keyspace_events, .. } = *self;
+        let placement = Placement::with_tokens(self.tokens.unwrap_or(0));
         let limits = self.caches.iter().map(|(id, limits)| (KeyspaceId(*id), *limits)).collect();
         Extension {
             single,
-            settings: Settings { standalone, keyspace_events, limits },
+            settings: Settings { standalone, keyspace_events, limits, placement },
             ..Extension::default()
         }
     }
@@ -146,6 +152,9 @@ impl Manifest {
         let manifest: Manifest = serde_json::from_str(envelope.backup.get()).map_err(damaged)?;
         if format.min(2) != manifest.format().min(2) {
             return Err(damaged("its format is wrong"));
+        }
+        if manifest.tokens > Some(TOKEN_COUNT_MAX) {
+            return Err(damaged("it names too many tokens"));
         }
         let topology = BASE64_STANDARD.decode(&manifest.topology).map_err(damaged)?;
         match Topology::decode(&mut Reader::new(&topology)) {

@@ -52,6 +52,8 @@ pub struct Status {
     pub caches: std::collections::BTreeMap<u8, kvorum_core::ring::CacheLimits>,
     #[serde(default)]
     pub standalone: bool,
+    #[serde(default)]
+    tokens: u16,
     /// What is wrong.
     #[serde(default)]
     pub problems: Vec<Reported>,
@@ -212,6 +214,7 @@ fn table(status: &Status) -> String {
             (state, ..) if node.away => format!("{state}, refilled when it is back"),
             (state, true, _) => format!("{state}, refilling"),
             ("up", _, false) => "up, no answer".into(),
+            ("up", ..) if node.replicas == 0 && status.moving == 0 => "up, owns nothing".into(),
             (state, ..) => state.to_owned(),
         };
         [
@@ -243,6 +246,9 @@ fn table(status: &Status) -> String {
         status.partitions.len(),
         status.moving
     );
+    if status.tokens > 0 {
+        let _ = writeln!(text, "placement ring, tokens of each node: {}", status.tokens);
+    }
     let _ = writeln!(text, "hints waiting for their owners: {}", status.hints);
     let _ = writeln!(text, "{}", versions(status));
     for (number, size) in status.sizes.iter().filter(|(_, size)| size.keys > 0) {

@@ -10,7 +10,10 @@ use clap::{Args, ValueEnum};
 use kvorum_core::base::ShardIndex;
 use kvorum_core::control::{Birth, KEYSPACE_COUNT_MAX, Start};
 use kvorum_core::message::Protocols;
-use kvorum_core::ring::{Durability, Mode, PARTITION_COUNT_MAX, PARTITION_COUNT_MIN};
+use kvorum_core::ring::{
+    Durability, Mode, PARTITION_COUNT_MAX, PARTITION_COUNT_MIN, Placement, TOKEN_COUNT_DEFAULT,
+    TOKEN_COUNT_MAX,
+};
 use kvorum_core::value::{STEP_BYTES_MAX, STEP_BYTES_MIN};
 use kvorum_core::version::Resolve;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -90,6 +93,12 @@ pub struct ServerOptions {
     /// Partitions of the ring, a power of two from 64 to 16384 (set at --bootstrap; cannot be changed)
     #[arg(long, default_value_t = 1024)]
     pub partitions: u16,
+    /// How the owners of partitions are chosen (set at --bootstrap; cannot be changed)
+    #[arg(long, default_value = "balanced")]
+    pub placement: PlacementFlag,
+    /// With --placement ring: the virtual nodes of each member, from 1 to 1024 [default: 128]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=i64::from(TOKEN_COUNT_MAX)))]
+    pub tokens: Option<u16>,
     /// How concurrent writes are resolved (set at --bootstrap; cannot be changed)
     #[arg(long, default_value = "lww")]
     pub resolve: ResolveFlag,
@@ -198,6 +207,15 @@ pub enum ResolveFlag {
     Lww,
     /// All are kept until a later write supersedes them
     Siblings,
+}
+
+/// `--placement`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum PlacementFlag {
+    /// A table gives each member an even share
+    Balanced,
+    /// Consistent hashing: the owners are the first N members clockwise on a ring of tokens
+    Ring,
 }
 
 /// `--mode`.
@@ -355,6 +373,9 @@ impl ServerOptions {
         if self.single && self.mode == ModeFlag::Available {
             return Err("only a strong keyspace can be single: give --mode strong with --single".into());
         }
+        if self.tokens.is_some() && self.placement != PlacementFlag::Ring {
+            return Err("only the ring has tokens: give --placement ring with --tokens".into());
+        }
         if self.mode == ModeFlag::Redis && self.resolve == ResolveFlag::Siblings {
             return Err("with --mode redis each key has one value: leave --resolve out".into());
         }
@@ -460,6 +481,10 @@ impl ServerOptions {
         self.bootstrap.then_some(Start::Bootstrap(Birth {
             lineage,
             partitions: self.partitions,
+            placement: match self.placement {
+                PlacementFlag::Balanced => Placement::Balanced,
+                PlacementFlag::Ring => Placement::with_tokens(self.tokens.unwrap_or(TOKEN_COUNT_DEFAULT)),
+            },
             n: self.n,
             r: self.r,
             w: self.w,

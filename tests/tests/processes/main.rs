@@ -84,6 +84,7 @@ mod joining;
 mod large_database;
 mod leaving;
 mod new_addresses;
+mod placement;
 mod unattended;
 mod unnamed_keys;
 mod upgrade;

@@ -18,7 +18,7 @@ const FORM_US_MAX = 10_000_000;
 const FORM_LOOK_US = 50_000;
 /** Core's clients give up sooner than that: a bound of the loop, not a decision. */
 const PATIENCE_US_MAX = 5_000_000;
-const CALM = ["nodes", "n", "r", "w", "resolve", "mode", "single", "partitions", "memtableBytes"];
+const CALM = ["nodes", "n", "r", "w", "resolve", "mode", "single", "placement", "tokens", "partitions", "memtableBytes"];
 const ALL = ["seed", "profile", ...CALM, "script", "events", "wasm"];
 /** Known to this file alone, so that only `create` makes clusters. */
 const INSIDE = Symbol("inside");
@@ -374,12 +374,14 @@ function calmOf(given) {
     throw invalid(`a strong cluster always asks a majority, and has one value of each key: leave out \`r\`, \`w\` and \`resolve\``);
   }
   const single = flag(given.single ?? false, "single");
-  if (single && !isStrong) throw invalid('`single` needs `mode: "strong"`');
+  const isRing = choice(given.placement ?? "balanced", "placement", ["balanced", "ring"]) === "ring";
+  if (!isRing && given.tokens !== undefined) throw invalid('`tokens` needs `placement: "ring"`');
+  const tokens = isRing ? integer(given.tokens ?? 128, "tokens", 1, 1024) : 0;
   const concurrent = isStrong ? "Never" : resolve === "lww" ? "Latest" : "Siblings";
   const partitions = integer(given.partitions ?? PARTITIONS[0], "partitions", ...PARTITIONS);
   if (!Number.isInteger(Math.log2(partitions))) throw invalid(`\`partitions\` must be a power of two, not ${partitions}`);
   const memtableBytes = integer(given.memtableBytes ?? 65_536, "memtableBytes", 1024, 64 * 1024 * 1024);
-  return (module) => Object.assign(new module.Calm(nodes, n, r, w, module.Concurrent[concurrent], partitions, memtableBytes), { single });
+  return (module) => Object.assign(new module.Calm(nodes, n, r, w, module.Concurrent[concurrent], partitions, memtableBytes), { single, tokens });
 }
 
 function timeOf(until) {

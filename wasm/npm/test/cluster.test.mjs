@@ -508,3 +508,18 @@ test("a wrong call is named, and does nothing", async () => {
     assert.equal(cluster.script(), script);
   });
 });
+
+test("on a ring the owners are the next three nodes clockwise, also in a replay", async () => {
+  const cluster = await Cluster.create({ seed: 1, placement: "ring", tokens: 1 });
+  const { nodes, owners } = cluster.inspect();
+  for (const [partition, found] of owners.entries()) {
+    const distance = (node) => (nodes[node].tokens[0] + 63 - partition) % 64;
+    assert.deepEqual(found, [0, 1, 2, 3, 4].sort((a, b) => distance(a) - distance(b)).slice(0, 3));
+  }
+  const replay = await Cluster.create({ seed: 1, script: cluster.script() });
+  replay.run({ events: cluster.eventCount });
+  assert.deepEqual([replay.digest(), replay.options().placement, replay.options().tokens], [cluster.digest(), "ring", 1]);
+  await assert.rejects(Cluster.create({ seed: 1, tokens: 8 }), /needs `placement: "ring"`/);
+  await assert.rejects(Cluster.create({ seed: 1, placement: "ring", tokens: 0 }), /tokens/);
+  for (const done of [cluster, replay]) done.close();
+});

@@ -99,7 +99,7 @@ impl Assignment {
         {
             return Err(obstacle);
         }
-        Ok(DeparturePlan::between(topology, &self.in_the_end(topology), is_under_way))
+        Ok(DeparturePlan::between(view, &self.in_the_end(topology), is_under_way))
     }
     /// The members as they will be.
     fn in_the_end(&self, topology: &Topology) -> Topology {

@@ -3,7 +3,7 @@
 
 use super::evolution::seats;
 use crate::base::{KeyspaceId, MemberId};
-use crate::ring::{ClusterView, Liveness, Member, Topology, claim};
+use crate::ring::{ClusterView, Liveness, Member, Topology};
 use alloc::{format, string::String};
 use serde::Serialize;
 
@@ -126,16 +126,16 @@ impl Departure {
             Leave::Remove { .. } => at_risk(topology, self.member, is_down),
             _ => 0,
         };
-        Ok(DeparturePlan { at_risk, ..DeparturePlan::between(topology, &next, is_under_way) })
+        Ok(DeparturePlan { at_risk, ..DeparturePlan::between(view, &next, is_under_way) })
     }
 }
 
 impl DeparturePlan {
-    /// What follows when the members of one topology become those of the next.
-    pub(super) fn between(topology: &Topology, next: &Topology, is_under_way: bool) -> DeparturePlan {
-        let claimants = next.claimants();
+    /// What follows when the members of the topology in force become those of the next.
+    pub(super) fn between(view: &ClusterView, next: &Topology, is_under_way: bool) -> DeparturePlan {
+        let (topology, claimants) = (&*view.topology, next.claimants());
         let n = topology.keyspace(KeyspaceId(0)).map_or(1, |keyspace| usize::from(keyspace.n));
-        let report = claim(&seats(next), &claimants, n).report;
+        let report = view.extension.settings.placement.place(&seats(next), next).report;
         let needed = topology.keyspaces.iter().map(|keyspace| usize::from(keyspace.r.max(keyspace.w))).max();
         let (staying, copies) = (claimants.members.len(), n.min(claimants.members.len()));
         DeparturePlan {
@@ -294,6 +294,20 @@ mod tests {
         let plan = departure(1, Leave::Drain).plan(&ClusterView::plain(fixture::view(5, 3))).unwrap();
         assert_eq!((plan.staying, plan.copies, plan.at_risk), (4, 3, 0));
         assert!((36..45).contains(&plan.moved), "{plan:?}");
+    }
+
+    #[test]
+    fn on_a_ring_the_plan_of_a_replacement_is_that_of_a_join_and_a_leave() {
+        use crate::control::planning::assignment::{Assigned, Assignment};
+        let mut view = ClusterView::plain(fixture::view(5, 3));
+        let (ring, mut topology) = (crate::ring::Placement::with_tokens(1), (*view.topology).clone());
+        let owners = ring.place(&seats(&topology), &topology).owners;
+        topology.partitions.iter_mut().zip(owners).for_each(|(state, owners)| state.owners = owners);
+        view.view.topology = Arc::new(topology);
+        Arc::make_mut(&mut view.extension).settings.placement = ring;
+        let plan = Assignment { member: MemberId(1), what: Assigned::Successor("n5".into()) }.plan(&view);
+        // n1 has 37 partitions. n5 stands elsewhere on the ring, so the others get copies too.
+        assert_eq!(plan.map(|plan| (plan.partitions, plan.moved)), Ok((64, 64)));
     }
 
     #[test]

@@ -20,9 +20,9 @@ use super::newcomers::call_off;
 use super::reports::{Reports, Subject, holds};
 use super::safeguards::extend;
 use super::users::UsersRequest;
-use crate::base::{Bug, Epoch, KeyspaceId, MemberId, Order, PartitionId, Sabotage};
+use crate::base::{Bug, Epoch, MemberId, Order, PartitionId, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::{Extension, Former, Member, PartitionState, Topology, claim, fence};
+use crate::ring::{Extension, Former, Member, PartitionState, Placement, Topology, fence};
 use alloc::vec::Vec;
 
 /// Most members of a cluster.
@@ -299,7 +299,7 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
     let is_accepted = requests.accepts_loss || requests.departures.iter().any(is_forced);
     let mut extension = extend(&mut next, topology, requests, is_accepted);
     if is_rezoned || is_smaller || is_grown {
-        reclaim(&mut next);
+        reclaim(&mut next, extension.settings.placement);
     }
     retire(&mut next);
     learners::decide(&mut next, &mut extension, topology, requests);
@@ -494,10 +494,8 @@ fn admit(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> b
 
 /// Shares the partitions out among the members that stay: they begin to move. A move that is under way goes on, unless one
 /// of its owners to be leaves. Then the claim starts from the present owners, which have the data.
-fn reclaim(topology: &mut Topology) {
-    let n = topology.keyspace(KeyspaceId(0)).map_or(1, |keyspace| usize::from(keyspace.n));
-    let old = seats(topology);
-    let claimed = claim(&old, &topology.claimants(), n);
+fn reclaim(topology: &mut Topology, placement: Placement) {
+    let claimed = placement.place(&seats(topology), topology);
     let epoch = topology.epoch;
     for (state, owners) in topology.partitions.iter_mut().zip(claimed.owners) {
         let is_same =

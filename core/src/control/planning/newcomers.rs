@@ -107,10 +107,12 @@ impl Requests<'_> {
             && self.put_back.is_empty()
     }
 
-    /// The newcomers of `next`, which follows `topology`.
+    /// The newcomers of `next`, which follows `topology`. On a ring a member may get no partition at all. Its join
+    /// is then complete.
     pub(super) fn next_newcomers(&self, next: &Topology, topology: &Topology) -> Vec<MemberId> {
         let is_new = |id: &MemberId| topology.member(*id).is_none() || self.extension.newcomers.contains(id);
-        next.members.iter().map(|member| member.id).filter(|id| is_new(id) && !next.is_owner(*id)).collect()
+        let is_joining = |it: &&Member| !next.is_owner(it.id) && (it.leaving || next.is_receiving(it.id));
+        next.members.iter().filter(|it| is_new(&it.id)).filter(is_joining).map(|member| member.id).collect()
     }
 }
 

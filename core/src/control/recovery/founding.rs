@@ -11,7 +11,7 @@ use crate::control::consensus::decided::{Current, encoded, hash_of};
 use crate::control::durable_state::{SLOT_STARTS, SLOT_TOPOLOGY};
 use crate::control::planning::protocol_gate::PROTOCOL;
 use crate::control::planning::safeguards::all_misled;
-use crate::ring::{Extension, Member, PartitionState, PutBack, Topology, claim};
+use crate::ring::{Extension, Member, PartitionState, PutBack, Topology};
 use alloc::{string::String, vec, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
@@ -175,7 +175,8 @@ pub(crate) fn found(
     let known_epoch = old.epoch;
     let mut new = Topology { lineage, epoch, members, partitions: Vec::new(), ..old };
     let state = |owners| PartitionState { owners, since: epoch, ..PartitionState::default() };
-    new.partitions = claim(&old_owners, &new.claimants(), n).owners.into_iter().map(state).collect();
+    let owners = extension.settings.placement.place(&old_owners, &new).owners;
+    new.partitions = owners.into_iter().map(state).collect();
     // Only owners with whole data merge, so each partition needs one.
     let whole: Vec<MemberId> =
         new.members.iter().filter(|member| !member.refilling).map(|member| member.id).collect();

@@ -127,6 +127,7 @@ impl World {
             Start::Bootstrap(Birth {
                 is_single: false,
                 is_standalone: false,
+                placement: Default::default(),
                 lineage: 77,
                 partitions: self.q,
                 n: self.n,

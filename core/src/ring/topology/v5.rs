@@ -24,7 +24,7 @@ pub(super) fn decode(r: &mut Reader<'_>) -> Result<(Topology, Extension), Decode
 mod tests {
     use super::*;
     use crate::base::{Epoch, MemberId, PartitionId};
-    use crate::ring::{PutBack, fixture};
+    use crate::ring::{Placement, PutBack, fixture};
     use alloc::vec;
 
     #[test]
@@ -65,5 +65,19 @@ mod tests {
         // Standalone, events, the count of limits, the keyspaces that evict at random, learning.
         assert!(bytes.ends_with(&[0, 0, 0, 0, 0, 0, 1]));
         assert_eq!(Topology::decode_extended(&mut Reader::new(&bytes)), Ok((topology, extension)));
+    }
+
+    #[test]
+    fn the_tokens_of_a_ring_are_the_last_of_the_settings() {
+        let topology = (*fixture::view(3, 3).topology).clone();
+        for (is_learning, end) in [(false, &[][..]), (true, &[1])] {
+            let (mut extension, mut bytes) =
+                (Extension { protocol: 6, is_learning, ..Extension::default() }, Vec::new());
+            extension.settings.placement = Placement::with_tokens(128);
+            topology.encode_extended(&extension, &mut bytes);
+            assert!(bytes.ends_with(&[&[2, 0, 0, 0, 0, 0, 128, 0], end].concat()));
+            let decoded = Topology::decode_extended(&mut Reader::new(&bytes));
+            assert_eq!(decoded, Ok((topology.clone(), extension)));
+        }
     }
 }

@@ -25,7 +25,7 @@ use crate::data::Audit;
 use crate::lsm;
 use crate::message::PeerMessage;
 use crate::node::{Disk, Facts, Input, Node, Problem, problems};
-use crate::ring::{ClusterView, Mode};
+use crate::ring::ClusterView;
 use crate::sim::options::Options;
 use crate::sim::script::{Action, DiskMood, Line, NodeIndex, Script, Strain};
 use crate::storage::MemoryDisk;
@@ -235,11 +235,11 @@ impl Cluster {
     pub fn birth(&self) -> Birth {
         let Options { seed, partitions, n, r, w, resolve, durability, mode, keyspaces, .. } = self.options;
         let lineage = checksum(&seed.to_le_bytes()) | 1;
-        let is_single = mode == Mode::Strong
-            && self.script.lines.iter().any(|line| line.action == Action::Strain(Strain::Single));
+        let is_single = self.script.has(|action| *action == Action::Strain(Strain::Single));
         Birth {
             is_single,
             is_standalone: false,
+            placement: self.script.placement(),
             lineage,
             partitions,
             n,

@@ -2,7 +2,7 @@
 
 use super::bug_scenes::{bug_of, options_for, script_for};
 use super::hazards::Hazard;
-use super::nemesis::{default_script, with_turns};
+use super::nemesis::{default_script, with_ring, with_turns};
 use super::size::wait_for_forming;
 use crate::sim::checkers::Check;
 use crate::sim::options::Options;
@@ -217,9 +217,9 @@ impl Profile {
         let script = match (self.source, hazard) {
             (Source::BugScenes, _) => script_for(bug_of(options.seed), options),
             (_, Some(hazard)) => hazard.script(options),
-            (_, None) => return default_script(options),
+            (_, None) => return with_ring(options, default_script(options)),
         };
-        with_turns(options, script)
+        with_ring(options, with_turns(options, script))
     }
 }
 
@@ -236,5 +236,15 @@ mod tests {
             let (_, script) = profile.draw(seed);
             assert_eq!(Script::parse(&script.to_string()), Ok(script), "{} {seed}", profile.name);
         }
+    }
+
+    #[test]
+    fn a_quarter_of_the_runs_are_on_the_ring() {
+        let runs = Profile::ALL.iter().flat_map(|profile| (0..400).map(|seed| profile.draw(seed)));
+        let on_ring: alloc::vec::Vec<Options> =
+            runs.filter(|(_, script)| script.placement().token_count() > 0).map(|run| run.0).collect();
+        let percent = on_ring.len() / (4 * Profile::ALL.len());
+        assert!((22..30).contains(&percent), "{percent}%");
+        assert!(on_ring.iter().any(|it| it.joiners > 0 && it.leavers > 0 && it.zones));
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{NodeIndex, SLOW_MS_MAX, Wrong, parse_bounded, parse_node};
 use crate::message::Protocols;
+use crate::ring::TOKEN_COUNT_MAX;
 use core::fmt;
 
 /// Most writes of a burst, and most journals of the steady clients.
@@ -33,8 +34,10 @@ pub enum Strain {
     Journals(u32),
     /// Further connections pipeline commands in a strong keyspace of their own.
     Pipelines,
-    /// The cluster is founded with a single keyspace.
+    /// The cluster is founded with its first strong keyspace single.
     Single,
+    /// The cluster is founded with the placement `ring`, and so many tokens for each member.
+    Ring(u16),
     /// Requests that have a majority have to succeed within so many milliseconds. A script with this line has steady clients.
     Progress(u32),
     /// Connected clients wait through the pauses of their nodes, so [`Strain::Progress`] lets none of their
@@ -128,6 +131,7 @@ impl Strain {
             ("patient", []) => Strain::Patient,
             ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,
+            ("ring", [count]) => Strain::Ring(parse_bounded(count, TOKEN_COUNT_MAX)?.max(1)),
             ("pipelines", []) => Strain::Pipelines,
             ("progress", [ms]) => Strain::Progress(parse_bounded(ms, SLOW_MS_MAX)?),
             _ => return Ok(None),
@@ -172,6 +176,7 @@ impl fmt::Display for Strain {
             Strain::Patient => f.write_str("patient"),
             Strain::Listen => f.write_str("listen"),
             Strain::Single => f.write_str("single"),
+            Strain::Ring(count) => write!(f, "ring {count}"),
             Strain::Pipelines => f.write_str("pipelines"),
             Strain::Progress(ms) => write!(f, "progress {ms}"),
         }
