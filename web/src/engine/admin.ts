@@ -1,6 +1,7 @@
 /** The routes of the serving node that the Overview and the Keys view use; docs/page-routes.md describes them. */
 import { isRecord } from "./json.ts";
-import { type Read, amount, entries, flag, list, maybe, object, oneOf, orNull, text } from "./readers.ts";
+import { type Read, amount, flag, list, maybe, object, oneOf, orNull, text } from "./readers.ts";
+import { type DatabaseSize, sizes } from "./sizes.ts";
 import { type Word, percentEncoded } from "./words.ts";
 
 export type { Word };
@@ -40,14 +41,6 @@ export interface Member {
   clients: number | null;
   /** How far it has come in a join, a move, a refill or a catch-up. */
   progress: { done_bytes: number; total_bytes: number; seconds_left: number | null } | null;
-}
-
-export interface DatabaseSize {
-  keys: number;
-  /** Only strong databases count them. */
-  bytes: number | null;
-  /** The owners of a single database. */
-  nodes?: string[];
 }
 
 export interface ClusterStatus {
@@ -136,7 +129,7 @@ const clusterStatus = object<ClusterStatus>({
   })),
   problems: list(object<Item<ClusterStatus["problems"]>>({ code: text, severity: text, message: text, next_step: text, nodes: names })),
   databases: maybe(list(object<Item<ClusterStatus["databases"]>>({ id: amount, mode: text, w: amount }))),
-  sizes: maybe(entries(object<DatabaseSize>({ keys: amount, bytes: count, nodes: maybe(names) }))),
+  sizes: maybe(sizes),
   partition_count: maybe(amount),
   moving: maybe(amount),
 });
@@ -226,8 +219,8 @@ export const admin = {
   history: (): Promise<Answer<History>> => askStatus("history", history),
   slowLog: (): Promise<Answer<SlowLog>> => askStatus("slowlog", slowLog),
   hotKeys: (database: number): Promise<Answer<HotKeys>> => askStatus(`keyspace/${String(database)}/hot`, hotKeys),
-  keys: (database: number, by: "prefix" | "pattern", query: string, cursor: string): Promise<Answer<KeyPage>> =>
-    ask(`keyspace/${String(database)}/keys?${by}=${percentEncoded(query)}&details=1&cursor=${cursor}`, keyPage),
+  keys: (database: number, by: "prefix" | "pattern", query: string, type: string, cursor: string): Promise<Answer<KeyPage>> =>
+    ask(`keyspace/${String(database)}/keys?${by}=${percentEncoded(query)}&type=${type}&details=1&cursor=${cursor}`, keyPage),
   /** `bytes` is the size of a string's page. */
   key: (database: number, key: Word, cursor: string, bytes?: number): Promise<Answer<KeyDetail>> =>
     ask(`keyspace/${String(database)}/key?key=${percentEncoded(key)}&reverse=1&cursor=${cursor}${bytes === undefined ? "" : `&bytes=${String(bytes)}`}`, keyDetail),

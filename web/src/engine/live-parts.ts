@@ -15,7 +15,7 @@ export interface SocketEars {
 export interface LiveParts {
   openSocket(url: string, ears: SocketEars): Socket;
   /** The answer as JSON; `null` for one that is none; `refused` if the server forbids it. Throws if there is no answer. */
-  fetchJson(url: string, timeoutMs: number, credentials?: "omit"): Promise<{ kind: "json"; value: unknown } | { kind: "refused" }>;
+  fetchJson(url: string, timeoutMs: number): Promise<{ kind: "json"; value: unknown } | { kind: "refused" }>;
   wallMs(): number;
   /** Returns what calls it off. */
   later(ms: number, then: () => void): () => void;
@@ -32,8 +32,8 @@ export function browserLiveParts(): LiveParts {
       socket.onclose = () => ears.onClose();
       return socket;
     },
-    fetchJson: async (url, timeoutMs, credentials) => {
-      const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs), cache: "no-store", credentials: credentials ?? "same-origin" });
+    fetchJson: async (url, timeoutMs) => {
+      const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs), cache: "no-store" });
       if (response.status === 401 || response.status === 403) return { kind: "refused" };
       if (!response.ok) throw new Error(`${url} answers ${response.status}`);
       const value: unknown = await response.json();

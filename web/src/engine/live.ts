@@ -30,7 +30,6 @@ export type LivePost =
   | { kind: "pictures"; address: string; pictures: Pictures; key: string | null; atMs: number }
   /** `null`: the member that was asked did not answer. */
   | { kind: "status"; status: Status | null; atMs: number }
-  | { kind: "access"; isTls: boolean; needsLogin: boolean }
   | { kind: "lost"; address: string; atMs: number; retryAtMs: number }
   /** It is no member any more, or has another address now. */
   | { kind: "left"; address: string; atMs: number }
@@ -67,7 +66,6 @@ export class LiveEngine {
   #statusDueMs = 0;
   /** Counts questions without an answer: after each, the next member is asked. */
   #statusMisses = 0;
-  #isAccessKnown = false;
   #isClosed = false;
   /** The latest that a picture had: what an older one says of who is a member is not believed. */
   #epoch = 0;
@@ -264,15 +262,6 @@ export class LiveEngine {
     this.#statusDueMs = found === null ? 0 : atMs + STATUS_MS;
     if (found === null) this.#statusMisses += 1;
     this.#listener({ kind: "status", status: found, atMs });
-    if (found !== null && !this.#isAccessKnown) await this.#askAccess(url);
-  }
-
-  /** A browser does not tell a page whether it has logged in. A question without credentials shows it. */
-  async #askAccess(statusUrl: string): Promise<void> {
-    const answer = await this.#parts.fetchJson(`${statusUrl}?local=1`, ANSWER_MS_MAX, "omit").catch(() => null);
-    if (answer === null || this.#isClosed) return;
-    this.#isAccessKnown = true;
-    this.#listener({ kind: "access", isTls: this.#parts.isSecure, needsLogin: answer.kind === "refused" });
   }
 
   async #poll(member: Member): Promise<void> {

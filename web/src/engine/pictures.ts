@@ -23,6 +23,7 @@ import type {
   WalkStep,
 } from "kvorum";
 import { amount, flag, list, maybe, object, oneOf, orNull, pair, place, text } from "./readers.ts";
+import { type DatabaseSize, sizes } from "./sizes.ts";
 
 const STATES: readonly NodeState[] = ["up", "suspect", "down", "paused", "stopped", "joining", "refilling"];
 const RESOLVES: readonly Resolve[] = ["lww", "siblings"];
@@ -36,6 +37,7 @@ const nodeSummary = object<NodeSummary>({
   reporters: list(place),
   reportersNeeded: place,
   partitions: place,
+  tokens: maybe(list(place)),
   memtableBytes: amount,
   memtableBytesMax: amount,
   hints: place,
@@ -188,10 +190,14 @@ export interface Problem {
 export interface Status {
   /** The critical ones first. Older servers have no such list. */
   problems?: Problem[];
+  standalone?: boolean;
+  sizes?: [string, DatabaseSize][];
   nodes: { name: string; answers: boolean; leaving: boolean; refusing: string | null }[];
 }
 
 export const status = object<Status>({
+  standalone: maybe(flag),
+  sizes: maybe(sizes),
   problems: maybe(list(object<Problem>({ code: text, severity: text, message: text, next_step: text }))),
   nodes: list(object<Status["nodes"][number]>({ name: text, answers: flag, leaving: flag, refusing: orNull(text) })),
 });

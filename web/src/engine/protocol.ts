@@ -108,6 +108,9 @@ export interface WorldOptions {
   w?: number;
   resolve?: Resolve;
   mode?: Mode;
+  single?: boolean;
+  placement?: "ring";
+  tokens?: number;
   partitions?: number;
   memtableBytes?: number;
 }

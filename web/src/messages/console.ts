@@ -3,7 +3,7 @@ import { en } from "./en.ts";
 import { wordsOf } from "./index.svelte.ts";
 
 export const english = {
-  "console.aboutSimulated": "Type Redis commands and watch their way through the cluster. Lists and other collections need a strong database, such as database 1.",
+  "console.aboutSimulated": "Type put, get or a Redis command, and watch its way through the cluster.",
   "console.aboutLive": "Commands run on the real cluster, with the rights of your user.",
   "console.log": "Commands and replies",
   "console.input": "Redis command",
@@ -27,11 +27,13 @@ export const english = {
   "console.notSent": "This was not sent.",
   "console.cancelled": "You closed the connection before a reply came.",
   "console.unreachable": "The node does not answer.",
-  "console.handshake": "The node answers, but no WebSocket opens. Behind a proxy or tunnel, let WebSockets through and start the node with --admin-name.",
+  "console.handshake": "The node answers, but no WebSocket opens. Behind a proxy, let WebSockets through and start the node with --admin-name.",
   "console.noUsers": "A simulated cluster has no users or passwords.",
   "console.noHelp": "No command begins like that.",
   "console.needsStrong": "This command needs a strong database.",
   "console.selectStrong": "Switch to database 1",
+  "console.runStrong": "Run it in database 1",
+  "console.needsTag": "These keys have different owners. Begin their names with the same word in curly braces.",
   "console.lostMulti": "The connection has closed, so the transaction is discarded.",
   "console.lostWatch": "The connection has closed, so no key is watched any more.",
   "console.lostLogin": "The connection has closed, so AUTH has ended. The next command runs as the user of this page.",
@@ -46,7 +48,7 @@ export const english = {
 } as const;
 
 export const korean: Record<keyof typeof english, string> = {
-  "console.aboutSimulated": "Redis 명령을 입력하고 클러스터에서 어떤 길을 거치는지 보세요. 리스트 같은 컬렉션에는 1번처럼 강한 일관성 데이터베이스가 필요해요.",
+  "console.aboutSimulated": "put, get 또는 Redis 명령을 입력하고 클러스터에서 어떤 길을 거치는지 보세요.",
   "console.aboutLive": "명령은 로그인한 사용자의 권한으로 실제 클러스터에서 실행돼요.",
   "console.log": "명령과 응답",
   "console.input": "Redis 명령",
@@ -70,11 +72,13 @@ export const korean: Record<keyof typeof english, string> = {
   "console.notSent": "보내지 않았어요.",
   "console.cancelled": "응답이 오기 전에 연결을 닫았어요.",
   "console.unreachable": "노드가 응답하지 않아요.",
-  "console.handshake": "노드는 응답하지만 WebSocket이 열리지 않아요. 프록시나 터널을 쓴다면 WebSocket을 허용하고 노드를 --admin-name 옵션으로 시작하세요.",
+  "console.handshake": "노드는 응답하지만 WebSocket이 열리지 않아요. 프록시를 쓴다면 WebSocket을 허용하고 노드를 --admin-name 옵션으로 시작하세요.",
   "console.noUsers": "시뮬레이션 클러스터에는 사용자와 비밀번호가 없어요.",
   "console.noHelp": "그렇게 시작하는 명령은 없어요.",
   "console.needsStrong": "이 명령에는 강한 일관성 데이터베이스가 필요해요.",
   "console.selectStrong": "1번 데이터베이스로 전환",
+  "console.runStrong": "1번 데이터베이스에서 실행",
+  "console.needsTag": "이 키들은 담당 노드가 서로 달라요. 중괄호로 감싼 같은 단어로 키 이름을 시작하세요.",
   "console.lostMulti": "연결이 닫혀서 트랜잭션이 취소됐어요.",
   "console.lostWatch": "연결이 닫혀서 WATCH가 해제됐어요.",
   "console.lostLogin": "연결이 닫혀서 AUTH가 해제됐어요. 다음 명령은 이 페이지에 로그인한 사용자로 실행돼요.",

@@ -23,6 +23,9 @@ export const ko = translated({
   "page.title": "Kvorum: 한 페이지 안의 다중화 저장소",
   "nav.views": "보기",
   "nav.overview": "개요",
+  "nav.keys": "키",
+  "nav.all": "모든 도구",
+  "nav.fewer": "간단히",
   "nav.cluster": "클러스터",
   "nav.request": "요청",
   "nav.lessons": "강의",
@@ -54,9 +57,6 @@ export const ko = translated({
   "composer.send": "보내기",
   "composer.first": "첫 키 쓰기",
 
-  "command.user": "사용자",
-  "command.copy": "복사",
-  "command.copied": "복사됨",
 
   "stage.label": "해시 링",
   "stage.nodes": "노드",

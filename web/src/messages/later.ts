@@ -11,9 +11,6 @@ export const later = {
   "lesson.about": "Short lessons and a last challenge. Each asks what will happen, and the real store shows it.",
   "lesson.open": "Open the lessons",
 
-  "command.user": "user",
-  "command.copy": "Copy",
-  "command.copied": "Copied",
 
   "stage.asRing": "Back to the ring",
 

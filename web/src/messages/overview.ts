@@ -5,7 +5,6 @@ import { later } from "./later.ts";
 
 export const english = {
   "overview.keys": "Keys",
-  "overview.ring": "Ring",
   "overview.seenBy": "as seen by {node}",
   "overview.loading": "Asking the node…",
   "overview.silent": "The node does not answer.",
@@ -37,6 +36,7 @@ export const english = {
   "overview.clients": "Clients",
   "overview.leaving": "leaving",
   "overview.refilling": "refilling",
+  "overview.ownsNothing": "owns nothing",
   "overview.away": "away",
   "overview.noAnswer": "no answer",
   "overview.refusing": "refuses writes",
@@ -66,6 +66,9 @@ export const english = {
   "keys.search": "Search",
   "keys.key": "Key",
   "keys.type": "Type",
+  "keys.anyType": "any",
+  "keys.inGroup.one": "{count} key",
+  "keys.inGroup.other": "{count} keys",
   "keys.searching": "Searching…",
   "keys.all.one": "{count} key; the search is complete.",
   "keys.all.other": "{count} keys; the search is complete.",
@@ -149,7 +152,6 @@ export const english = {
 
 export const korean: Readonly<Record<keyof typeof english, string>> = {
   "overview.keys": "키",
-  "overview.ring": "링",
   "overview.seenBy": "{node} 노드 기준",
   "overview.loading": "노드에 묻는 중…",
   "overview.silent": "노드가 응답하지 않아요.",
@@ -181,6 +183,7 @@ export const korean: Readonly<Record<keyof typeof english, string>> = {
   "overview.clients": "클라이언트",
   "overview.leaving": "탈퇴 중",
   "overview.refilling": "복구 중",
+  "overview.ownsNothing": "담당 파티션 없음",
   "overview.away": "장기 부재",
   "overview.noAnswer": "응답 없음",
   "overview.refusing": "쓰기 거부",
@@ -210,6 +213,9 @@ export const korean: Readonly<Record<keyof typeof english, string>> = {
   "keys.search": "검색",
   "keys.key": "키",
   "keys.type": "타입",
+  "keys.anyType": "모두",
+  "keys.inGroup.one": "키 {count}개",
+  "keys.inGroup.other": "키 {count}개",
   "keys.searching": "검색 중…",
   "keys.all.one": "키 {count}개, 검색 완료",
   "keys.all.other": "키 {count}개, 검색 완료",

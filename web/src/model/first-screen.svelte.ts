@@ -1,12 +1,13 @@
 /** The cluster of the first screen: a client writes one key after another, for as long as somebody looks. */
 import type { CopyPicture } from "kvorum";
 import { type EngineParts, browserParts } from "../engine/client.ts";
+import { FIVE } from "./lessons/step.ts";
 import { isPassing } from "./passing.ts";
 import type { Fault, RequestModel, Scene } from "./scene.ts";
-import { DEFAULT_WORLD, type Move, Simulated } from "./simulated.svelte.ts";
+import { type Move, Simulated } from "./simulated.svelte.ts";
 
-/** Their arcs lie all around the ring, and between the nodes, where their names have room. */
-const KEYS = ["cart:8", "user:9", "cart:1", "cart:4", "user:4", "user:1", "cart:9", "user:8"];
+/** They lie all around the ring, and between the nodes, where their names have room. */
+const KEYS = ["cart:1", "user:14", "user:99", "cart:8", "cart:47", "cart:5", "user:18", "cart:77"];
 /** Writes that are listed. */
 const WRITE_COUNT_MAX = 3;
 /** A simulation remembers all that was done to it. After so many writes and faults a new one takes its place. */
@@ -127,7 +128,7 @@ export class FirstScreen {
     const cuts = (this.scene.picture?.cuts ?? []).map(([from, to]): Fault => ({ kind: "cut", one: [from], other: [to] }));
     const faults = [...cuts, ...this.dead.map((node): Fault => ({ kind: "crash", node }))];
     this.#actionCount = 0;
-    if (this.#isOver || !(await this.#world.begin({ ...DEFAULT_WORLD, resolve: "lww" }, null, { isPlaying: false }))) return;
+    if (this.#isOver || !(await this.#world.begin({ ...FIVE, resolve: "lww" }, null, { isPlaying: false }))) return;
     for (const fault of faults) this.#world.fault(fault);
     if (faults.length > 0) await this.#perform([SETTLE], true);
   }

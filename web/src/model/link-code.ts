@@ -122,6 +122,8 @@ function parseOptions(value: unknown): Parsed<Partial<WorldOptions>> {
   if (!partitions.ok) return partitions;
   const memtableBytes = optional(value, "memtableBytes", whole(1_024, 64 << 20));
   if (!memtableBytes.ok) return memtableBytes;
+  const tokens = optional(value, "tokens", whole(1, 1_024));
+  if (!tokens.ok) return tokens;
   const unfit = unfitOptions({ nodes: nodes.value, n: n.value, r: r.value, w: w.value, partitions: partitions.value });
   if (unfit !== null) return unfit;
   return good(
@@ -134,6 +136,9 @@ function parseOptions(value: unknown): Parsed<Partial<WorldOptions>> {
       mode: mode.value,
       partitions: partitions.value,
       memtableBytes: memtableBytes.value,
+      single: value["single"] === true || null,
+      placement: tokens.value === null ? null : ("ring" as const),
+      tokens: tokens.value,
     }),
   );
 }

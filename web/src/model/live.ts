@@ -101,7 +101,7 @@ export class LiveModel {
   readonly #reports = new Map<number, { incarnation: bigint; firstUs: Map<number, number> }>();
   #picture: ClusterPicture | null = null;
   #report: { status: Status; atMs: number } | null = null;
-  #access: LiveFacts["access"] = null;
+  #isOneRedis = false;
   #isHeld = false;
   #held: Held | null = null;
 
@@ -130,7 +130,7 @@ export class LiveModel {
       rates: nodes.map(({ name }) => fresh.get(name)?.rate.perSecond() ?? null),
       silent: nodes.flatMap(({ name }, place) => (fresh.has(name) ? [] : [place])),
       report: report !== null && attached.length > 0 && this.#wallMs - report.atMs <= REPORT_MS_MAX ? report.status : null,
-      access: this.#access,
+      isOneRedis: this.#isOneRedis,
       lastDown: this.#lastDown,
       ...(this.#held?.counted ?? this.#counted()),
     };
@@ -277,9 +277,7 @@ export class LiveModel {
         return this.#onRates(post);
       case "status":
         this.#report = post.status === null ? null : { status: post.status, atMs: post.atMs };
-        return;
-      case "access":
-        this.#access = { isTls: post.isTls, needsLogin: post.needsLogin };
+        this.#isOneRedis = post.status?.standalone ?? this.#isOneRedis;
         return;
       case "dropped":
         return;

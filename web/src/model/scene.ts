@@ -130,8 +130,8 @@ export interface LiveFacts {
   silent: number[];
   /** The latest answer of `/status`; `null` if there is no recent one. */
   report: Status | null;
-  /** What a client needs to connect; `null` until that is known. */
-  access: { isTls: boolean; needsLogin: boolean } | null;
+  /** It was created with `--mode redis`. */
+  isOneRedis: boolean;
   /** Partitions of keys written in the last second. */
   landed: { partition: number; atMs: number }[];
   /** Events in each second of the last minute, the latest last; fewer when it was not attached so long. */

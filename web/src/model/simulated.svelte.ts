@@ -19,7 +19,7 @@ import { Shown } from "./shown.svelte.ts";
 import { WorldModel } from "./world.ts";
 
 /** A page that is told nothing: a calm cluster, small enough to see everything and big enough for a fallback. */
-export const DEFAULT_WORLD: WorldOptions = { seed: "7", nodes: 5, n: 3, r: 2, w: 2, resolve: "siblings" };
+export const DEFAULT_WORLD: WorldOptions = { seed: "7", nodes: 5, n: 3, r: 2, w: 2, resolve: "siblings", single: true };
 /** By then nodes have met and the first put can be taken, so a new world begins there. */
 export const FORMED_US = 1_500_000;
 
@@ -504,8 +504,9 @@ export class Simulated implements Session {
     }
     const { r, w } = found.keyspace;
     if (found.keyspace.n !== now.n || ruleOf(found.keyspace) !== ruleOf(now)) {
-      const { seed, partitions, memtableBytes } = this.#world.options ?? DEFAULT_WORLD;
-      const rest = { ...(partitions === undefined ? {} : { partitions }), ...(memtableBytes === undefined ? {} : { memtableBytes }) };
+      const { seed, partitions = 64, memtableBytes = 65_536, placement, tokens = 1 } = this.#world.options ?? DEFAULT_WORLD;
+      // Database 1 is single, so that the console's commands may name any keys. A strong database 0 stays on the whole ring.
+      const rest = { partitions, memtableBytes, single: found.keyspace.mode !== "strong", ...(placement === undefined ? {} : { placement, tokens }) };
       const puts = lastPuts(this.shown.requests);
       this.open({ seed, nodes, ...rest, ...found.keyspace }, null, {}, (isThere) => {
         if (isThere && puts.length > 0) void this.#putAgain(puts);

@@ -1,4 +1,4 @@
-<!-- Three columns and a dock; below 1276 px of width or 710 px of height the left column becomes a tab of the right one. -->
+<!-- Three columns and a dock; in a small window and in the plain playground the left column becomes a tab of the right one. -->
 <script lang="ts">
   import { t } from "../messages/index.svelte.ts";
   import { useView } from "./context.ts";
@@ -6,6 +6,7 @@
   import Dock from "./dock/Dock.svelte";
   import Header from "./Header.svelte";
   import KeyColumn from "./key/KeyColumn.svelte";
+  import { isPlain } from "./kinds.ts";
   import { nameIn } from "./names.ts";
   import NoNode from "./node/NoNode.svelte";
   import Composer from "./stage/Composer.svelte";
@@ -18,6 +19,7 @@
   import PartMissing from "./parts/PartMissing.svelte";
 
   const { scene } = useView();
+  const isTabbed = $derived(ui.isNarrow || isPlain(scene));
   const isRequest = $derived(scene.view === "request");
   /** Two rings take the left column's room, and the right one has what is done to both. */
   const isTwofold = $derived(scene.twin !== null && !isRequest);
@@ -28,7 +30,7 @@
     { id: "key" as const, name: t("sheet.key") },
     { id: "node" as const, name: scene.selectedNode === null ? t("sheet.node") : t("node.title", { node: nameIn(scene, scene.selectedNode) }) },
     { id: "members" as const, name: t("sheet.cluster") },
-    ...(ui.isShort ? [{ id: "time" as const, name: t("time.label") }] : []),
+    ...(ui.isShort || isPlain(scene) ? [{ id: "time" as const, name: t("time.label") }] : []),
   ]);
   const isLecture = $derived(ui.isLecture && !ui.isShort);
   const usualTab = $derived(scene.lesson?.isAboutNode === true && scene.selectedNode !== null ? "node" : "key");
@@ -44,7 +46,7 @@
   {#if scene.selectedNode === null}<NoNode />{:else}{#await import("./node/NodeColumn.svelte") then { default: NodeColumn }}<NodeColumn />{:catch}<PartMissing />{/await}{/if}
 {/snippet}
 
-<div class="app" class:narrow={ui.isNarrow} class:medium={!ui.isWide} class:lost={isLost} class:lecture={isLecture} class:alone={scene.selectedNode === null && !isConsole} class:with-console={isConsole} class:twofold={isTwofold}>
+<div class="app" class:narrow={isTabbed} class:medium={!ui.isWide} class:lost={isLost} class:lecture={isLecture} class:alone={scene.selectedNode === null && !isConsole} class:with-console={isConsole} class:twofold={isTwofold}>
   <Header />
   <main class="main" class:request={isRequest}>
     {#if isRequest}
@@ -54,12 +56,12 @@
     {:else}
       {#if ui.isTable}{#await import("./stage/StageTable.svelte") then { default: StageTable }}<StageTable />{:catch}<PartMissing />{/await}{:else}<Stage />{/if}
       <div class="first-row">
-        {#if scene.mode === "live"}{#await import("./stage/CommandRow.svelte") then { default: CommandRow }}<CommandRow />{:catch}<PartMissing />{/await}{:else}<Composer />{/if}
+        {#if scene.mode === "live"}{#await import("./live/ConnectionLine.svelte") then { default: ConnectionLine }}<ConnectionLine />{:catch}<PartMissing />{/await}{:else}<Composer />{/if}
         {#if notPossible}<p class="{notPossible.code === "putAgain" ? "m" : "c-down"} t12 not-possible" role="alert">{sentenceOf(notPossible)}</p>{/if}
       </div>
     {/if}
   </main>
-  {#if !isTwofold && !ui.isNarrow}
+  {#if !isTwofold && !isTabbed}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <aside class="left" aria-label={t(isRequest ? "requests.title" : "sheet.key")} tabindex="0">{@render keyColumn()}</aside>
   {/if}
@@ -74,7 +76,7 @@
   {:else if isTwofold}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <aside class="right" aria-label={t("compare.hand")} tabindex="0">{#await import("./compare/BothHands.svelte") then { default: BothHands }}<BothHands />{:catch}<PartMissing />{/await}</aside>
-  {:else if !ui.isNarrow}
+  {:else if !isTabbed}
     {#if !isRequest}
       <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
       <aside class="right" aria-label={t("sheet.node")} tabindex="0">{@render nodeColumn()}</aside>

@@ -1,20 +1,18 @@
 <script lang="ts">
-  import { languages, shown, t, tn } from "../messages/index.svelte.ts";
+  import { languages, shown, t } from "../messages/index.svelte.ts";
   import { useView } from "./context.ts";
-  import { connectionSentence, isCutOff } from "./live/connection.ts";
   import Logo from "./parts/Logo.svelte";
   import { ui } from "./ui.svelte.ts";
 
   const { scene, actions } = useView();
   const live = $derived(scene.mode === "live" ? scene.live : null);
   const names = { en: "EN", ko: "한국어" } as const;
-  const facts = $derived(live === null ? "" : connectionSentence(live));
 </script>
 
 <header class="top">
   <a class="brand" href={t("nav.essayFile")} title={t("nav.essay")}><Logo /><b lang="en">{t("app.name")}</b></a>
   <nav class="tabs" aria-label={t("nav.views")}>
-    {#if live}<a href="//{live.address}/overview.html">{t("nav.overview")}</a>{/if}
+    {#if live}<a href="//{live.address}/overview.html">{t("nav.overview")}</a><a href="//{live.address}/overview.html#keys">{t("nav.keys")}</a><a href="//{live.address}/overview.html#console">{t("nav.console")}</a>{/if}
     <button type="button" class:on={scene.view === "cluster"} aria-current={scene.view === "cluster" ? "page" : undefined} onclick={() => actions.setView("cluster")}>{t("nav.cluster")}</button>
     <button type="button" class:on={scene.view === "request"} aria-current={scene.view === "request" ? "page" : undefined} aria-keyshortcuts="R" onclick={() => actions.setView("request")}>{t("nav.request")}</button>
     {#if scene.mode === "simulated"}<button type="button" class:on={ui.tab === "console"} aria-pressed={ui.tab === "console"} aria-keyshortcuts="K" onclick={() => ui.toggleConsole()}>{t("nav.console")}</button>{/if}
@@ -22,15 +20,6 @@
     {#if scene.mode === "simulated"}<button type="button" class:on={scene.twin !== null} aria-pressed={scene.twin !== null} data-compare onclick={() => actions.compare(scene.twin === null)}>{t("nav.compare")}</button>{/if}
   </nav>
   <span class="grow"></span>
-  {#if live}
-    <span class="facts" class:c-down={isCutOff(live)} data-live={live.status}>
-      <svg width="14" height="14" viewBox="-7 -7 14 14" aria-hidden="true">
-        {#if live.status === "attached"}<circle class="dot" r="3.2" fill="var(--ink)" /><circle r="6" fill="none" stroke="var(--ink)" stroke-width="1.3" />{:else}<circle r="5" fill="none" stroke="currentColor" stroke-width="1.6" />{/if}
-      </svg>
-      <span class="cut">{#if live.status === "attached"}<b>{tn("live.nodes", scene.picture?.nodes.length ?? 0)}</b><span class="m">, {facts}</span>{:else}{facts}{/if}</span>
-    </span>
-    <span class="sep"></span>
-  {/if}
   <div class="pair" role="group" aria-label={t("nav.mode")}>
     <button type="button" class:on={scene.mode === "simulated"} aria-pressed={scene.mode === "simulated"} onclick={() => actions.setMode("simulated")}>{t("nav.simulated")}</button>
     <button type="button" class:on={scene.mode === "live"} aria-pressed={scene.mode === "live"} onclick={() => actions.setMode("live")}>{t("nav.live")}</button>
@@ -127,29 +116,5 @@
   .square + .square {
     margin-left: 4px;
     margin-right: -6px;
-  }
-  .facts {
-    display: inline-flex;
-    align-items: center;
-    gap: 6px;
-    min-width: 0;
-  }
-  .facts svg {
-    flex: none;
-  }
-  .facts b {
-    font-weight: 600;
-  }
-  .cut {
-    overflow: hidden;
-    text-overflow: ellipsis;
-  }
-  .dot {
-    animation: live 2s infinite;
-  }
-  @media (prefers-reduced-motion: reduce) {
-    .dot {
-      animation: none;
-    }
   }
 </style>

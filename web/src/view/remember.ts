@@ -38,7 +38,7 @@ export class Memory {
       return now;
     }
     if (this.#made?.of !== now) {
-      const nodes = now.nodes.map((node, index) => ({ ...node, partitions: last.nodes[index]?.partitions ?? 0 }));
+      const nodes = now.nodes.map((node, index) => ({ ...node, partitions: last.nodes[index]?.partitions ?? 0, tokens: last.nodes[index]?.tokens ?? [] }));
       this.#made = { of: now, picture: { ...now, owners: last.owners, nodes } };
     }
     return this.#made.picture;

@@ -12,6 +12,7 @@ class Ui {
   /** Those of the language that was asked for did not come. */
   areWordsMissing = $state(false);
   isTable = $state(false);
+  hasAllControls = $state(read("kvorum.controls") === "all");
   /** Large text and less beside it, for a room. */
   isLecture = $state(false);
   /** Single keys act; some people's tools press keys for them. */
@@ -71,6 +72,11 @@ class Ui {
 
   toggleConsole(): void {
     this.tab = this.tab === "console" ? "key" : "console";
+  }
+
+  toggleControls(): void {
+    this.hasAllControls = !this.hasAllControls;
+    write("kvorum.controls", this.hasAllControls ? "all" : "few");
   }
 
   toggleTheme(): void {

@@ -188,5 +188,6 @@ export class Client {
 }
 
 function adviceOf(error: string): Note | null {
+  if (error.startsWith("CROSSSLOT")) return "needsTag";
   return error.startsWith("NOAPSAFE") && error.includes("SELECT 1") ? "needsStrong" : null;
 }

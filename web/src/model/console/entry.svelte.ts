@@ -18,6 +18,7 @@ export type Note =
   | "cancelled"
   | "noHelp"
   | "needsStrong"
+  | "needsTag"
   | "lostMulti"
   | "lostWatch"
   | "lostLogin"

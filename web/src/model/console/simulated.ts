@@ -61,7 +61,9 @@ class SimulatedConnection implements Connection {
   call(words: readonly Uint8Array[]): Promise<CallResult> {
     // Each call is written into the script, and so into shared links.
     if (masked(namesOf(words)) !== null) return Promise.resolve({ ...NOT_SENT, cause: "noUsers" });
-    const call = { connection: this.#number, through: this.#node, words };
+    // `put` is the word that the page teaches.
+    const sent = namesOf(words)[0] === "PUT" ? words.with(0, new TextEncoder().encode("SET")) : words;
+    const call = { connection: this.#number, through: this.#node, words: sent };
     const twin = this.#playground.twin();
     const second = twin === null ? {} : { other: new Promise<CallResult>((resolve) => twin.do((cluster) => resolve(cluster.call(call)))) };
     return new Promise((resolve) => {

@@ -1,7 +1,6 @@
 /** The first lessons: a server, a ring of them, copies, quorums. */
-import { A, B, C, F, FIVE, KEY, type Lesson, crash, drain, get, isDone, msOf, put, quorumOf, show, slow, start, valueOf, wait } from "./step.ts";
-import { movedByModulo, movedCopies, percentOf } from "./moved.ts";
-import { type TokenRing, tokenRing } from "./textbook.ts";
+import { A, B, D, F, FIVE, type Lesson, type Step, crash, drain, get, isDone, msOf, put, quorumOf, show, slow, start, valueOf, wait } from "./step.ts";
+import { movedByModulo, movedCopies, percentOf, sharesOf } from "./moved.ts";
 
 const ONE = { seed: "7", nodes: 1, n: 1, r: 1, w: 1, resolve: "siblings" } as const;
 
@@ -65,25 +64,29 @@ export const ring: Lesson = [
   },
 ];
 
-const ONE_TOKEN = tokenRing(5, 1, KEY);
-const MANY_TOKENS = tokenRing(5, 100, KEY);
-
 /** Even: no node has twice the share of another. */
 function spreadOf(shares: readonly number[]): { isEven: boolean; least: number; most: number } {
   const [least, most] = [Math.min(...shares), Math.max(...shares)];
   return { isEven: most < 2 * least, least, most };
 }
 
-function lookAtTokens({ shares, walk }: TokenRing): ReturnType<Lesson[number]["look"]> {
-  const { isEven, least, most } = spreadOf(shares);
-  return { truth: isEven ? 0 : 1, facts: { least, most, nodes: { nodes: walk.slice(0, 3) } } };
-}
+const lookAtShares: Step["look"] = ({ after }) => {
+  const { isEven, least, most } = spreadOf(sharesOf(after));
+  return after.moving.length > 0 ? null : { truth: isEven ? 0 : 1, facts: { least, most } };
+};
 
 export const clockwise: Lesson = [
-  { parts: [{ kind: "tokens", before: null, after: ONE_TOKEN }], world: { options: FIVE }, says: 1, moves: [wait(10)], look: () => lookAtTokens(ONE_TOKEN) },
-  { parts: [{ kind: "tokens", before: ONE_TOKEN, after: MANY_TOKENS }], says: 0, moves: [wait(10)], look: () => lookAtTokens(MANY_TOKENS) },
+  {
+    parts: show("circle"),
+    world: { options: FIVE },
+    moves: [put(0, A, "milk", 3), wait(50)],
+    look: ({ key }) => (key?.copies.length === 3 ? { truth: null, facts: { nodes: { nodes: key.copies.map(({ node }) => node) } } } : null),
+  },
+  { parts: show("arcs"), world: { options: { ...FIVE, nodes: 7 } }, says: 1, moves: [wait(10)], look: lookAtShares },
+  { parts: show("arcs"), world: { options: { ...FIVE, nodes: 7, tokens: 100, partitions: 512 } }, says: 0, moves: [wait(10)], look: lookAtShares },
   {
     parts: show("partitions", "shares"),
+    world: { options: { seed: "7", nodes: 5 } },
     moves: [put(0, A, "milk", 3), wait(50)],
     look: ({ after, key }) => {
       const { least, most } = spreadOf(after.nodes.map(({ partitions }) => partitions));
@@ -96,18 +99,18 @@ export const clockwise: Lesson = [
 
 export const copies: Lesson = [
   {
-    parts: show("nodes", "requests"),
+    parts: show("circle", "requests"),
     world: { options: FIVE },
-    moves: [put(0, C, "milk", 3), wait(50)],
+    moves: [put(0, D, "milk", 3), wait(50)],
     look: ({ requests: [stored], key }) => {
       const nodes = (key?.copies ?? []).filter((copy) => copy.hintFor === null && copy.isCurrent).map((copy) => copy.node);
       return isDone(stored) && stored.coordinator !== null && nodes.length === 3 ? { truth: null, facts: { nodes: { nodes }, coordinator: { nodes: [stored.coordinator] } } } : null;
     },
   },
   {
-    parts: show("nodes", "requests"),
+    parts: show("circle", "requests"),
     says: 0,
-    moves: [crash(0, B), wait(2_500), crash(0, A), get(2_500, C), wait(1_200)],
+    moves: [crash(0, B), wait(2_500), crash(0, A), get(2_500, D), wait(1_200)],
     look: ({ requests: [read], key, after }) => {
       if (read === undefined || read.outcome === "running") return null;
       const value = valueOf(read);

@@ -313,8 +313,8 @@ function draftOf(steps: Lesson): Partial<Scene["draft"]> {
 
 /** A link as the page's own; `start` is the moment that it leads to. */
 function linkTo(options: Link["world"], script: string | null, start: Reproduction | undefined): Link {
-  const { seed, nodes, n, r, w, resolve, mode, partitions, memtableBytes } = options;
-  const world = Object.fromEntries(Object.entries({ nodes, n, r, w, resolve, mode, partitions, memtableBytes }).filter(([, value]) => value !== undefined));
+  const { seed, nodes, n, r, w, resolve, mode, placement, tokens, partitions, memtableBytes } = options;
+  const world = Object.fromEntries(Object.entries({ nodes, n, r, w, resolve, mode, placement, tokens, partitions, memtableBytes }).filter(([, value]) => value !== undefined));
   return {
     world: { seed, ...world },
     script,

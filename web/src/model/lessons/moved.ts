@@ -21,3 +21,8 @@ export function percentOf(moved: readonly (readonly boolean[])[]): number {
   const all = moved.flat();
   return Math.round((100 * all.filter(Boolean).length) / Math.max(1, all.length));
 }
+
+/** Of how much of the ring each node is the first owner, in percent. */
+export function sharesOf({ nodes, owners }: ClusterPicture): number[] {
+  return nodes.map((_, node) => percentOf([owners.map(([first]) => first === node)]));
+}

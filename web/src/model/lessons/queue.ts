@@ -24,19 +24,19 @@ export const queue: Lesson = [
     says: 2,
     moves: [
       call(0, C, push(...JOBS)),
-      call(100, E, move("waiting", "working")),
-      crash(100, D),
-      call(2_500, E, move("working", "done")),
-      call(300, E, move("waiting", "working")),
+      call(100, D, move("waiting", "working")),
+      crash(100, E),
+      call(2_500, D, move("working", "done")),
+      call(300, D, move("waiting", "working")),
       ...readAll(100, C),
       wait(100),
     ],
     look: (seen) => {
       const proposers = seen.requests.filter(({ verb }) => verb === "put").map(({ coordinator }) => coordinator);
-      const next = proposers.at(-1) ?? D;
+      const next = proposers.at(-1) ?? E;
       const found = Object.values(jobsOf(seen.calls)).flat();
       const kept = JOBS.filter((job) => found.includes(job)).length;
-      if (!isAnswered(seen) || proposers[0] !== D || next === D || found.length !== kept) return null;
+      if (!isAnswered(seen) || proposers[0] !== E || next === E || found.length !== kept) return null;
       return { truth: kept === JOBS.length ? 2 : kept === 0 ? 0 : 1, facts: { kept, all: JOBS.length, proposer: { nodes: [next] } } };
     },
   },
@@ -45,7 +45,7 @@ export const queue: Lesson = [
     key: keyOf("waiting"),
     says: 1,
     moves: [
-      crash(0, E),
+      crash(0, D),
       ...readAll(2_500, C),
       call(100, C, move("working", "done")),
       call(100, C, move("waiting", "working")),

@@ -7,7 +7,7 @@ import type { ClusterPicture, KeyPicture, NodePicture } from "kvorum";
 import type { LookedUp, WorldOptions } from "../../engine/protocol.ts";
 import type { CallModel, LessonResult, RequestModel } from "../scene.ts";
 import type { Move as Played } from "../simulated.svelte.ts";
-import type { SmallFilter, TokenRing } from "./textbook.ts";
+import type { SmallFilter } from "./filter.ts";
 
 export const KEY = "cart:42";
 /** By their letters on the ring. */
@@ -39,12 +39,11 @@ export type Result = LessonResult;
 
 /** A figure of a lesson. `view/lesson/Figures.svelte` draws them. */
 export type Part =
-  | { kind: "nodes" | "probes" | "requests" | "times" | "overlap" | "versions" | "verdict" | "queue" }
+  | { kind: "nodes" | "circle" | "arcs" | "probes" | "requests" | "times" | "overlap" | "versions" | "verdict" | "queue" }
   | { kind: "engine" | "flush" | "tables" | "tree" | "moved" | "modulo" | "partitions" | "shares" | "gossip" }
-  | { kind: "tokens"; before: TokenRing | null; after: TokenRing }
   | { kind: "filter"; filter: SmallFilter };
 
-type PlainKind = Exclude<Part["kind"], "tokens" | "filter">;
+type PlainKind = Exclude<Part["kind"], "filter">;
 
 export const show = (...kinds: PlainKind[]): Part[] => kinds.map((kind) => ({ kind }));
 
@@ -94,8 +93,10 @@ export const heal = (ms: number): Move => ({ ms, fault: { kind: "heal", one: nul
 
 // --- what is read ---
 
-export const FIVE: WorldOptions = { seed: "7", nodes: 5, n: 3, r: 2, w: 2, resolve: "siblings" };
-export const STRONG: WorldOptions = { seed: "7", nodes: 5, n: 3, mode: "strong" };
+/** The textbook's ring. The owners of `KEY` are a, b and c, and its fallback is d. */
+const RING = { seed: "7", nodes: 5, n: 3, placement: "ring", tokens: 1 } as const;
+export const FIVE: WorldOptions = { ...RING, r: 2, w: 2, resolve: "siblings" };
+export const STRONG: WorldOptions = { ...RING, mode: "strong" };
 
 export const isDone = (request: RequestModel | undefined): request is RequestModel => request?.outcome === "done";
 

@@ -1,7 +1,7 @@
 /** The lesson about the inside of a server: tables, and the filters that say what is not in them. */
 import type { WorldOptions } from "../../engine/protocol.ts";
 import { A, type Lesson, type Move, isDone, show, wait } from "./step.ts";
-import { smallFilter } from "./textbook.ts";
+import { smallFilter } from "./filter.ts";
 
 /** One server whose memtable is full after a few dozen keys. */
 const SMALL_MEMTABLE: WorldOptions = { seed: "7", nodes: 1, n: 1, r: 1, w: 1, resolve: "lww", memtableBytes: 4_096 };

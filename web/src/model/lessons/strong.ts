@@ -6,7 +6,7 @@ export const strong: Lesson = [
     parts: show("nodes", "requests"),
     world: { options: STRONG },
     says: 1,
-    moves: [setup(put(0, A, "milk")), crash(200, B), put(2_500, C, "bread"), wait(300)],
+    moves: [setup(put(0, A, "milk")), crash(200, B), put(2_500, D, "bread"), wait(300)],
     look: ({ requests: [, stored] }) => {
       if (!isDone(stored) || stored.coordinator === null) return null;
       return { truth: 1, facts: { proposer: { nodes: [stored.coordinator] }, nodes: { nodes: quorumOf(stored) } } };
@@ -25,7 +25,7 @@ export const strong: Lesson = [
   {
     parts: show("nodes", "requests"),
     says: 1,
-    moves: [crash(0, D), get(4_000, B), wait(3_000)],
+    moves: [crash(0, C), get(4_000, B), wait(3_000)],
     look: ({ requests: [read] }) => (read?.outcome === "notDone" ? { truth: 1, facts: {} } : isDone(read) ? { truth: 0, facts: {} } : null),
   },
 ];

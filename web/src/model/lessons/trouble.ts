@@ -47,7 +47,7 @@ export const cap: Lesson = [
     parts: show("nodes", "requests"),
     world: { options: FIVE },
     says: 0,
-    moves: [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread", 2), put(100, D, "milk, cheese", 2), wait(300)],
+    moves: [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread", 2), put(100, C, "milk, cheese", 2), wait(300)],
     look: (seen) => {
       const truth = servedOf({ ...seen, requests: seen.requests.slice(1) });
       const carts = seen.key?.siblings.length ?? 0;
@@ -58,7 +58,7 @@ export const cap: Lesson = [
     parts: show("nodes", "requests"),
     world: { options: STRONG },
     says: 2,
-    moves: [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread"), put(100, D, "milk, cheese"), get(100, D), get(100, B), wait(300)],
+    moves: [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread"), put(100, C, "milk, cheese"), get(100, C), get(100, B), wait(300)],
     look: (seen) => {
       const [, small, large, refused, read] = seen.requests;
       const truth = servedOf({ ...seen, requests: seen.requests.slice(1) });
@@ -74,7 +74,7 @@ export const cap: Lesson = [
   {
     parts: show("nodes", "requests"),
     says: 1,
-    moves: [heal(0), get(3_000, D), wait(300)],
+    moves: [heal(0), get(3_000, C), wait(300)],
     look: ({ requests: [read] }) => {
       const value = valueOf(read);
       return { truth: value === null ? 2 : value === "milk, bread" ? 1 : 0, facts: { value: value ?? "" } };
@@ -83,7 +83,7 @@ export const cap: Lesson = [
 ];
 
 /** Both sides of a cut write, and the cable is mended. */
-const TWO_CARTS = [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(2_500, A, "milk, bread"), put(100, D, "milk, cheese"), heal(300), get(3_000, C, 3), wait(300)];
+const TWO_CARTS = [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(2_500, A, "milk, bread"), put(100, C, "milk, cheese"), heal(300), get(3_000, D, 3), wait(300)];
 
 function cartsOf({ requests }: Seen): Result | null {
   const read = requests.at(-1);
@@ -151,9 +151,9 @@ const hasB = ({ key }: Seen): boolean => key?.copies.some((copy) => copy.node ==
 
 export const hint: Lesson = [
   {
-    parts: show("nodes", "requests"),
+    parts: show("circle", "requests"),
     world: { options: FIVE },
-    node: C,
+    node: D,
     says: 1,
     moves: [crash(0, B), put(2_500, A, "milk", 3), wait(1_200)],
     look: (seen) => {
@@ -164,8 +164,8 @@ export const hint: Lesson = [
     },
   },
   {
-    parts: show("nodes"),
-    node: C,
+    parts: show("circle"),
+    node: D,
     moves: [start(0, B), wait(2_500)],
     look: (seen) => (hasB(seen) && keepersOf(seen).length === 0 && seen.after.nodes.every((node) => node.hints === 0) ? { truth: null, facts: {} } : null),
   },
@@ -175,7 +175,7 @@ export const repair: Lesson = [
   {
     parts: show("nodes", "requests"),
     world: { options: FIVE },
-    node: C,
+    node: D,
     moves: [setup(put(0, A, "milk", 3)), crash(200, B), put(2_500, A, "bread", 3), wait(100)],
     look: (seen) => {
       const nodes = keepersOf(seen);
@@ -186,7 +186,7 @@ export const repair: Lesson = [
     parts: show("nodes", "tree"),
     node: B,
     // It ends after b has rebuilt its trees, and before the owners next compare them.
-    moves: [wipe(0, C), start(500, B), wait(550)],
+    moves: [wipe(0, D), start(500, B), wait(550)],
     look: (seen) => {
       const tree = seen.inside?.tree;
       if (tree === undefined || tree.partition !== seen.key?.partition || hasB(seen) || keepersOf(seen).length > 0) return null;

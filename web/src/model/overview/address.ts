@@ -7,15 +7,19 @@ export interface KeysAddress {
   query: string;
   /** The query is a prefix in any case. */
   isLiteral: boolean;
+  /** One of `TYPES`, or empty for any. */
+  type: string;
   key: Word | null;
 }
 
-export const ALL_KEYS: KeysAddress = { database: 0, query: "", isLiteral: false, key: null };
+export const TYPES = ["string", "list", "set", "zset", "hash", "stream"];
+export const ALL_KEYS: KeysAddress = { database: 0, query: "", isLiteral: false, type: "", key: null };
 
-export function hashOf({ database, query, isLiteral, key }: KeysAddress): string {
+export function hashOf({ database, query, isLiteral, type, key }: KeysAddress): string {
   const parts = [`db=${String(database)}`];
   if (query !== "") parts.push(`q=${percentEncoded(query)}`);
   if (isLiteral) parts.push("literal=1");
+  if (type !== "") parts.push(`type=${type}`);
   if (key !== null) parts.push(`key=${percentEncoded(key)}`);
   return `#keys?${parts.join("&")}`;
 }
@@ -29,7 +33,7 @@ export function addressOf(hash: string): KeysAddress | null {
   };
   const [database, query] = [parameter("db") ?? "0", parameter("q") ?? ""];
   if (typeof database !== "string" || !/^\d{1,5}$/.test(database) || typeof query !== "string") return null;
-  return { database: Number(database), query, isLiteral: parameter("literal") === "1", key: parameter("key") };
+  return { database: Number(database), query, isLiteral: parameter("literal") === "1", type: TYPES.find((one) => one === parameter("type")) ?? "", key: parameter("key") };
 }
 
 export function isPattern({ query, isLiteral }: KeysAddress): boolean {

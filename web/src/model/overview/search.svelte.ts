@@ -4,7 +4,7 @@ import { type Word, isSameWord } from "../../engine/words.ts";
 import { type KeysAddress, isPattern } from "./address.ts";
 
 /** A search pauses when it has so many more keys. */
-const FOUND_COUNT = 100;
+const FOUND_COUNT = 500;
 
 export class Search {
   by = $state<"prefix" | "pattern">("prefix");
@@ -29,12 +29,12 @@ export class Search {
   }
 
   async findMore(): Promise<void> {
-    const { database, query } = this.#address;
+    const { database, query, type } = this.#address;
     const [run, wanted] = [Symbol("run"), this.found.length + FOUND_COUNT];
     this.#run = run;
     this.failure = null;
     while (this.cursor !== null && this.found.length < wanted) {
-      const answer = await admin.keys(database, this.by, query, this.cursor);
+      const answer = await admin.keys(database, this.by, query, type, this.cursor);
       if (this.#run !== run) return;
       if (!answer.ok) {
         this.failure = answer.failure;

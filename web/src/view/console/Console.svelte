@@ -7,12 +7,14 @@
   import { promptOf } from "./prompt.ts";
   import Reply from "./Reply.svelte";
 
-  let { model, nameOf, about, examples, chooser, waiting }: {
+  let { model, nameOf, about, examples, isSimulated = false, chooser, waiting }: {
     model: Console;
     nameOf: (node: number) => string;
     about: string;
     /** Lines that a click puts into the input. */
     examples: readonly string[];
+    /** Then advice takes the place of an error that names the server's flags, and a click follows it at once. */
+    isSimulated?: boolean;
     /** Chooses the node. */
     chooser?: Snippet;
     /** Says why a reply takes long. */
@@ -32,8 +34,8 @@
   }
 
   function selectStrong(line: string): void {
-    model.run("SELECT 1");
-    model.input = line;
+    model.run(isSimulated ? `SELECT 1\n${line}` : "SELECT 1");
+    if (!isSimulated) model.input = line;
   }
 
   function press(event: KeyboardEvent): void {
@@ -60,7 +62,7 @@
           {#if command}
             <pre class="mono" translate="no"><span class="m">{promptOf(command.prompt, nameOf)}</span> <b class="b">{command.line.slice(0, SHOWN_LENGTH_MAX)}{command.line.length > SHOWN_LENGTH_MAX ? "…" : ""}</b></pre>
           {/if}
-          {#if entry.reply}<Reply reply={entry.reply} isError={entry.isError} />{/if}
+          {#if entry.reply && !(isSimulated && (note === "needsStrong" || note === "needsTag"))}<Reply reply={entry.reply} isError={entry.isError} />{/if}
           {#if state === "running"}
             <p class="t12 c-flight" aria-hidden="true">{t("console.running")}</p>
           {:else if state !== "done" || note !== null}
@@ -69,7 +71,7 @@
               {#if note !== null}{t(`console.${note}`)}{/if}
               {#if state === "unknown"}{t("console.check")}{/if}
               {#if note === "needsStrong" && command && entry === model.entries.at(-1) && !client.isInMulti}
-                <button type="button" class="ul" onclick={() => act(() => selectStrong(command.line))}>{t("console.selectStrong")}</button>
+                <button type="button" class="ul" onclick={() => act(() => selectStrong(command.line))}>{t(isSimulated ? "console.runStrong" : "console.selectStrong")}</button>
               {/if}
             </p>
           {/if}

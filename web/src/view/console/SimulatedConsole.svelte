@@ -9,7 +9,7 @@
 
   let { model }: { model: Model } = $props();
   const { scene, actions } = useView();
-  const EXAMPLES = ["SET cart:42 milk", "SELECT 1", "LPUSH jobs a b", "BRPOP jobs 0", "HELP"];
+  const EXAMPLES = ["put cart:42 milk", "get cart:42", "LPUSH jobs a b", "LMOVE jobs working LEFT RIGHT", "HELP"];
   const nodes = $derived(scene.picture?.nodes ?? []);
 
   // Any new picture may be of another cluster, or show a node that has died.
@@ -22,7 +22,7 @@
   });
 </script>
 
-<Console {model} nameOf={(node) => nameIn(scene, node)} about={t("console.aboutSimulated")} examples={EXAMPLES}>
+<Console {model} nameOf={(node) => nameIn(scene, node)} about={t("console.aboutSimulated")} examples={EXAMPLES} isSimulated>
   {#snippet chooser()}
     <label class="m">
       {t("composer.through")}

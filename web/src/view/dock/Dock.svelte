@@ -1,6 +1,7 @@
 <script lang="ts">
   import { t } from "../../messages/index.svelte.ts";
   import { useView } from "../context.ts";
+  import { isPlain } from "../kinds.ts";
   import PartMissing from "../parts/PartMissing.svelte";
   import { ui } from "../ui.svelte.ts";
   import Transport from "./Transport.svelte";
@@ -11,14 +12,14 @@
 
 <section class="dock" aria-label={t("time.label")}>
   <Transport />
-  {#if ui.isShort}
+  {#if ui.isShort || isPlain(scene)}
     <!-- Both are under a tab. -->
   {:else if scene.lesson !== null}
     <div class="body">{#await import("../lesson/LessonNote.svelte") then { default: LessonNote }}<LessonNote lesson={scene.lesson} />{:catch}<PartMissing />{/await}</div>
   {:else}
     <div class="body">{#await import("./TimeLanes.svelte") then { default: TimeLanes }}<TimeLanes />{:catch}<PartMissing />{/await}</div>
   {/if}
-  <VerdictLine />
+  {#if !isPlain(scene) || (scene.verdict?.violations.length ?? 0) > 0}<VerdictLine />{/if}
 </section>
 
 <style>

@@ -2,10 +2,12 @@
 <script lang="ts">
   import { decimal, number, t } from "../../messages/index.svelte.ts";
   import { useView } from "../context.ts";
+  import { isPlain } from "../kinds.ts";
   import { clock, shortDigest, wallClock } from "../names.ts";
   import { copyLink, toggle } from "../time.ts";
   import { preloadParts } from "../preload.ts";
   import { pace } from "../travel.ts";
+  import { ui } from "../ui.svelte.ts";
   import Icon from "../parts/Icon.svelte";
   import BackButton from "./BackButton.svelte";
   import EndButton from "./EndButton.svelte";
@@ -28,12 +30,12 @@
 </script>
 
 <div class="transport">
-  <div class="column">
+  <div class="column" class:plain={isPlain(scene)}>
     <PlayButton />
     {#if live}
       <span class="b">{t(scene.isPlaying ? "time.following" : "time.heldStill")}</span>
       <button type="button" class="m pause" onclick={() => toggle(view)}>{t(scene.isPlaying ? "time.pauseToLook" : "time.goOn")}</button>
-    {:else}
+    {:else if !isPlain(scene)}
       <span class="steps"><BackButton /><StepButton /></span>
       <SpeedRuler />
     {/if}
@@ -44,6 +46,9 @@
     <span class="m">{live.sampledOneIn > 1 ? t("time.liveSample", { rate, sample: number(live.sampledOneIn) }) : t("time.liveRate", { rate })}</span>
     <span class="grow"></span>
     <span class="m">{t("time.delay")} <span class="c-ink">{t("time.clock", { seconds: decimal(live.lastEventMs / 1000, 1) })}</span></span>
+  {:else if isPlain(scene)}
+    <span class="grow"></span>
+    <button type="button" class="ul" onclick={() => ui.toggleControls()}>{t("nav.all")}</button>
   {:else}
     <button type="button" class="slow" class:m={!scene.isSlowMotion} aria-pressed={scene.isSlowMotion} title={t("time.slowMotionTitle")} onclick={() => actions.setSlowMotion(!scene.isSlowMotion)}><Icon name={scene.isSlowMotion ? "check" : "dash"} role={scene.isSlowMotion ? "ink" : "quiet"} size={14} />{t("time.slowMotion")}</button>
     <span class="m" data-pace={scene.running?.goal ?? ""}>{pace(scene)}</span>
@@ -71,6 +76,10 @@
     display: flex;
     align-items: center;
     gap: 8px;
+  }
+  .plain {
+    width: auto;
+    min-width: 0;
   }
   .steps {
     display: flex;

@@ -4,6 +4,7 @@
   import { useView } from "../context.ts";
   import { brokenPromise, clock, violationText } from "../names.ts";
   import Icon from "../parts/Icon.svelte";
+  import { ui } from "../ui.svelte.ts";
 
   const { scene } = useView();
   const verdict = $derived(scene.verdict);
@@ -37,6 +38,9 @@
     {/if}
   {:else}
     <span>{t("verdict.waiting")}</span>
+  {/if}
+  {#if ui.hasAllControls && scene.mode === "simulated" && scene.lesson === null && scene.twin === null}
+    <button type="button" class="ul" onclick={() => ui.toggleControls()}>{t("nav.fewer")}</button>
   {/if}
 </div>
 

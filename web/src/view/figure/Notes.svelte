@@ -16,8 +16,8 @@
   const placed = $derived(
     notes.flatMap((note, node) => {
       const name = nameIn(scene, node);
-      const widths = [`${name} ${note.role}`, note.body].map(widthOf);
-      return note.role === "" && note.body === "" ? [] : [{ ...note, ...notePlace(layout, em, node, notes.length, widths, angle), node, name }];
+      const widths = [note.role, note.body].map(widthOf);
+      return note.role === "" && note.body === "" ? [] : [{ ...note, ...notePlace(layout, em, node, widths, angle), node, name }];
     }),
   );
   const keyAt = $derived(key === null ? null : keyPlace(layout, em, slotAngle(key), widthOf(key.key), placed));
@@ -28,7 +28,7 @@
   <ul>
     {#each placed as { node, name, role, body, tone, left, right, top, bottom, align, isUpper } (node)}
       <li class={align} class:upper={isUpper} data-note={node} style:left="{left}px" style:width="{right - left}px" style:top="{isUpper ? bottom : top}px" style:text-align={align}>
-        <div><b class="b">{name}</b> <span class="m">{role}</span></div>
+        <div><span class="hidden-text">{name}</span> <span class="m">{role}</span></div>
         <div class="b c-{tone === 'plain' || tone === 'empty' ? 'muted' : tone}">{body}</div>
       </li>
     {/each}

@@ -3,8 +3,8 @@
   import { t } from "../../messages/figures.ts";
   import { useScene } from "../context.ts";
   import { figureLayout, type Room } from "../geometry/figure.ts";
-  import { MESH_MAX, nodePoints } from "../geometry/stage.ts";
-  import type { FigureDetail } from "../stage/figure.ts";
+  import { evenAngles, MESH_MAX, nodePoints, tokenAngles } from "../geometry/stage.ts";
+  import type { DialKind, FigureDetail } from "../stage/figure.ts";
   import NodeButtons from "../stage/NodeButtons.svelte";
   import Ring from "../stage/Ring.svelte";
   import LinkButtons from "./LinkButtons.svelte";
@@ -12,10 +12,11 @@
   import Notes from "./Notes.svelte";
   import { cutOrHeal, killOrStart, type Poke } from "./pokes.ts";
 
-  let { room, notes, detail = {}, onPoke }: {
+  let { room, notes, dial, detail = {}, onPoke }: {
     room: Room;
     /** One for each node. */
     notes: readonly Note[];
+    dial: DialKind;
     detail?: Partial<FigureDetail>;
     onPoke: (poke: Poke) => void;
   } = $props();
@@ -23,12 +24,11 @@
   let current = $state(0);
   const count = $derived(notes.length);
   const isFew = $derived(count <= MESH_MAX);
-  const layout = $derived(figureLayout(room, count, isFew));
-  const points = $derived(nodePoints(layout, count));
+  const layout = $derived(figureLayout(room, tokenAngles(scene.picture) ?? evenAngles(count), isFew, dial === "table"));
+  const points = $derived(nodePoints(layout));
   const figure = $derived<FigureDetail>({
     tones: notes.map(({ tone }) => tone),
-    hasKey: true,
-    hasLetters: layout.band >= 20,
+    hasKey: dial !== "none",
     // Only until it is declared Down: after that the arrows would hide the requests.
     showsSuspicion: (node) => scene.picture?.nodes[node]?.state === "stopped",
     showsFlight: ({ glyph, label }) => glyph !== "probe" && label !== "flight.repair",
@@ -47,7 +47,7 @@
   <div class="buttons">
     <NodeButtons {layout} {points} {current} labelOf={(node) => killOrStart(scene, node).label} onPress={(node) => onPoke(killOrStart(scene, node))} onMove={(node) => (current = node)} {onKey} />
   </div>
-  <Ring {layout} {points} {figure}>
+  <Ring {layout} {points} {dial} {figure}>
     {#if isFew}<LinkButtons {points} reach={Math.min(24, layout.nodeRing / 4)} {onPoke} />{/if}
   </Ring>
   {#if isFew}<Notes {layout} em={room.em} {notes} key={figure.hasKey ? scene.keyPicture : null} />{/if}

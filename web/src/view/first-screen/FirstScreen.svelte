@@ -49,6 +49,7 @@
     {#if width > 0}
       <RingFigure
         room={{ width, height, em: Math.min(width, height) < 440 ? 12 : 15 }}
+        dial="circle"
         notes={notesOf(scene, cluster)}
         onPoke={({ fault }) => {
           wasPoked = true;

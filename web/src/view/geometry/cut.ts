@@ -1,6 +1,6 @@
 /** Cuts of the network as halves that can be drawn, and a line drawn by hand as halves that can be cut. */
 import { at, type Point } from "./polar.ts";
-import { nodeAngle, type StageLayout } from "./stage.ts";
+import type { StageLayout } from "./stage.ts";
 
 export interface Halves {
   readonly one: number[];
@@ -39,16 +39,16 @@ export interface CutLine {
 }
 
 /** Straight across, half-way between the nearest of both sides; `null` if the sides do not stand together on the circle. */
-export function cutLine(layout: StageLayout, halves: Halves, nodeCount: number): CutLine | null {
+export function cutLine(layout: StageLayout, halves: Halves): CutLine | null {
   const [side, rest] = halves.one.length <= halves.other.length ? [halves.one, halves.other] : [halves.other, halves.one];
-  const own = new Set(side);
-  const starts = side.filter((node) => !own.has((node - 1 + nodeCount) % nodeCount));
-  const start = starts[0];
-  if (starts.length !== 1 || start === undefined) {
+  const angleOf = (node: number): number => layout.angles[node] ?? 0;
+  const order = [...layout.angles.keys()].sort((a, b) => angleOf(a) - angleOf(b));
+  const [start, ...others] = order.filter((node, place) => side.includes(node) && !side.includes(order.at(place - 1) ?? node));
+  if (start === undefined || others.length > 0) {
     return null;
   }
-  const across = nodeAngle(start, nodeCount) + ((side.length - 1) * 180) / nodeCount;
-  const distance = (node: number): number => layout.nodeRing * Math.cos(((nodeAngle(node, nodeCount) - across) * Math.PI) / 180);
+  const across = angleOf(start) + Math.max(...side.map((node) => (angleOf(node) - angleOf(start) + 360) % 360)) / 2;
+  const distance = (node: number): number => layout.nodeRing * Math.cos(((angleOf(node) - across) * Math.PI) / 180);
   const offset = (Math.min(...side.map(distance)) + Math.max(...rest.map(distance))) / 2;
   const reach = layout.radius - layout.band - 6;
   const half = (Math.acos(Math.min(1, Math.max(-1, offset / reach))) * 180) / Math.PI;

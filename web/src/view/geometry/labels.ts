@@ -1,6 +1,6 @@
 /** Words beside the nodes: each at the first of its spots where it meets no disc and no other words, or not at all. */
 import { at, type Point } from "./polar.ts";
-import { meets, nodeAngle, type Box, type StageLayout } from "./stage.ts";
+import { meets, type Box, type StageLayout } from "./stage.ts";
 
 export type Anchor = "start" | "middle" | "end";
 
@@ -26,8 +26,7 @@ const INNER_RADIUS_MIN = 170;
 /** A disc this small has no room for its name. */
 export const LETTERED_RADIUS_MIN = 9;
 
-/** `lines`: what else words keep off. */
-export function placeLabels(layout: StageLayout, words: readonly Words[], discs: readonly Box[], lines: readonly Box[] = []): ReadonlyMap<number, Spot> {
+export function placeLabels(layout: StageLayout, words: readonly Words[], discs: readonly Box[]): ReadonlyMap<number, Spot> {
   const placed = new Map<number, Spot>();
   const taken: Box[] = [];
   // Of few nodes words keep off their own disc too; between many, they may touch it.
@@ -35,7 +34,7 @@ export function placeLabels(layout: StageLayout, words: readonly Words[], discs:
   for (const { node, widths, spots } of words) {
     const free = spots.filter((one) => {
       const box = boxOf(one, widths);
-      return ![...taken, ...lines].some((other) => meets(box, other)) && !discs.some((disc, index) => (index !== node || hasRoom) && meets(box, disc));
+      return !taken.some((other) => meets(box, other)) && !discs.some((disc, index) => (index !== node || hasRoom) && meets(box, disc));
     });
     // Rather on the dial than nowhere, if that has room beside other things.
     const spot = free.find((one) => isInside(layout, boxOf(one, widths))) ?? (isSmall(layout) ? undefined : free[0]);
@@ -69,9 +68,9 @@ export function discsOf(layout: StageLayout, points: readonly Point[]): Box[] {
   return points.map(({ x, y }) => ({ left: x - reach, right: x + reach, top: y - reach, bottom: y + reach }));
 }
 
-/** Never on the node's own radius, where routes arrive; above it in the upper half, below it in the lower. `wide`: long words. */
+/** Above a node in the upper half, below it in the lower. `wide`: long words. */
 export function spotsOf(layout: StageLayout, point: Point, node: number, count: number, lines: number, isWide: boolean): Spot[] {
-  const angle = nodeAngle(node, count);
+  const angle = layout.angles[node] ?? 0;
   const r = layout.nodeRadius;
   const level = point.y + 4 - ((lines - 1) / 2) * LINE_HEIGHT;
   const right: Spot = { x: point.x + r + 16, y: level, anchor: "start" };

@@ -1,4 +1,5 @@
 /** Where things stand on the stage: the ring's centre and radii, the nodes, and what the corners leave free. */
+import type { ClusterPicture } from "kvorum";
 import { at, turn, type Point } from "./polar.ts";
 
 export interface Box {
@@ -23,9 +24,8 @@ export interface StageLayout {
   readonly nodeStagger: number;
   /** Between the middles of neighbours. */
   readonly nodeSpace: number;
-  /** On which routes run, from outside in, and the radius of their corners. */
-  readonly lanes: readonly number[];
-  readonly corner: number;
+  /** Of the nodes, clockwise from the top. */
+  readonly angles: readonly number[];
   /** Between a node's edge and what starts or ends at it. */
   readonly gap: number;
   readonly compact: boolean;
@@ -38,7 +38,8 @@ const RADIUS_UNIT = 266;
 const COMPOSER_HEIGHT = 52;
 const NODE_RADIUS_MIN = 8;
 const CROWDED_NODES_MIN = 8;
-/** More nodes than this stand as far out as routes let them. */
+const TOKEN_DEGREES_MIN = 28;
+/** More nodes than this stand as far out as the dial lets them. */
 const SPACED_NODES_MAX = 24;
 const MATRIX = { left: 24, top: 86, row: 17, head: 18, gap: 6, line: 17, linesMax: 4, clear: 12 } as const;
 const LANDED_HEIGHT = 108;
@@ -88,6 +89,8 @@ export interface StageInput {
   readonly corners: CornerWidths | null;
   /** N, of which each has a seat at the top right. */
   readonly replicas?: number;
+  /** Of the nodes; they are evenly spaced unless told. */
+  readonly angles?: readonly number[] | null;
 }
 
 /** Between two seats, so that many take hardly more room than three. */
@@ -96,10 +99,10 @@ export function seatGap(replicas: number): number {
 }
 
 export function stageLayout(input: StageInput): StageLayout {
-  return input.compact ? compactLayout(input) : fullLayout(input);
+  return { ...(input.compact ? compactLayout(input) : fullLayout(input)), angles: input.angles ?? evenAngles(input.nodeCount) };
 }
 
-function fullLayout(input: StageInput): StageLayout {
+function fullLayout(input: StageInput): Omit<StageLayout, "angles"> {
   const { width, height, nodeCount, partitionCount } = input;
   const isTracked = partitionCount > LETTERED_PARTITIONS_MAX;
   const outside = isTracked ? 16 : 0;
@@ -114,11 +117,10 @@ function fullLayout(input: StageInput): StageLayout {
   const tracks = Math.min(nodeCount, TRACKED_NODES_MAX);
   const band = isTracked ? Math.min(TRACK_WIDTH, radius / TRACK_PARTS) * (nodeCount > TRACKED_NODES_MAX ? 2 : tracks) : radius < LETTERED_RADIUS ? 12 : 20;
   const lack = Math.max(0, ROOMY_RADIUS - radius);
-  const drawn = isTracked ? [204, 194, 184, 174].map((r) => (r * radius) / 244) : [232, 219, 206, 193].map((r) => r * k);
-  const isTight = lack > 0 || (drawn[0] ?? 0) > radius - band - 4;
+  const isTight = lack > 0;
   const outer = radius - (isTracked && !isTight ? 45 : band) - (isTight ? 6 : 8);
   const ring = 144 * k - lack * 0.1;
-  // The gauge of a node stays off the routes, and those off the dial.
+  // The gauge of a node stays off the dial.
   const size = isTight ? Math.max(11, Math.min(26 * Math.max(k, 0.9), outer - 12 - ring - 8)) : 26 * Math.max(k, 0.9);
   return {
     width,
@@ -127,7 +129,6 @@ function fullLayout(input: StageInput): StageLayout {
     radius,
     band,
     ...nodeSizes({ count: nodeCount, ring, size, radius, outer, clear: isTight ? 7 : 9 }),
-    ...(nodeCount > CROWDED_NODES_MIN || isTight ? {} : { lanes: drawn, corner: 10 }),
     gap: 10,
     compact: false,
     corners,
@@ -163,7 +164,7 @@ function distance({ x, y }: Point, { left, top, right, bottom }: Box): number {
   return Math.hypot(Math.max(left - x, x - right, 0), Math.max(top - y, y - bottom, 0));
 }
 
-function compactLayout({ width, height, nodeCount, partitionCount }: StageInput): StageLayout {
+function compactLayout({ width, height, nodeCount, partitionCount }: StageInput): Omit<StageLayout, "angles"> {
   const radius = Math.min((height - 38) / 2, (width - 76) / 2);
   const k = radius / 157;
   return {
@@ -173,7 +174,6 @@ function compactLayout({ width, height, nodeCount, partitionCount }: StageInput)
     radius,
     band: partitionCount > LETTERED_PARTITIONS_MAX ? 5 * Math.min(nodeCount, TRACKED_NODES_MAX) : 15,
     ...nodeSizes({ count: nodeCount, ring: 83 * k, size: 19 * Math.min(1, Math.max(k, 0.8)), radius, outer: radius - 20, clear: 4 }),
-    ...(nodeCount > CROWDED_NODES_MIN ? {} : { lanes: [133, 125, 117, 109].map((r) => r * k), corner: 6 }),
     gap: 4,
     compact: true,
     corners: [
@@ -183,28 +183,24 @@ function compactLayout({ width, height, nodeCount, partitionCount }: StageInput)
   };
 }
 
-type NodeSizes = Pick<StageLayout, "nodeRing" | "nodeStagger" | "nodeRadius" | "nodeClear" | "nodeSpace" | "lanes" | "corner">;
+type NodeSizes = Pick<StageLayout, "nodeRing" | "nodeStagger" | "nodeRadius" | "nodeClear" | "nodeSpace">;
 
 /** Between the middles of nodes that can be met one by one, and a little for what is rounded. */
 const NODE_SPACE_MIN = 24.1;
 
-/** Many nodes need a wider circle and smaller discs, and what is left between them and the dial is for the routes. */
+/** Many nodes need a wider circle and smaller discs. */
 function nodeSizes({ count, ring, size, radius, outer, clear }: { count: number; ring: number; size: number; radius: number; outer: number; clear: number }): NodeSizes {
   const isMany = count > SPACED_NODES_MAX;
   const nodeRing = isMany ? Math.min(Math.max(radius * 0.73, NODE_SPACE_MIN / (2 * Math.sin(Math.PI / count))), outer - 16) : count > CROWDED_NODES_MIN ? Math.min(radius * 0.66, outer - 16, ring * (1 + (count - 8) * 0.05)) : ring;
   const nodeStagger = isMany ? staggerOf(count, nodeRing) : 0;
   const nodeSpace = nodeStagger > 0 ? NODE_SPACE_MIN : count > 1 ? 2 * nodeRing * Math.sin(Math.PI / count) : Infinity;
   const nodeRadius = Math.min(Math.max(NODE_RADIUS_MIN, Math.min(size, nodeSpace * 0.3)), nodeSpace * 0.36);
-  const inner = nodeRing + nodeRadius + (isMany ? 5 : clear + 1) + 3;
-  const space = Math.max(0, Math.min(13, (outer - inner) / 3));
   return {
     nodeRing,
     nodeStagger,
     nodeRadius,
     nodeClear: Math.min(nodeRadius + clear, nodeSpace - nodeRadius - 1.5),
     nodeSpace,
-    lanes: [0, 1, 2, 3].map((lane) => outer - lane * space),
-    corner: Math.min(10, Math.max(2, space * 0.8)),
   };
 }
 
@@ -220,16 +216,23 @@ function staggerOf(count: number, ring: number): number {
 }
 
 /** How far from the middle a node stands. Of an odd number the last would meet the first. */
-export function nodeReach({ nodeRing, nodeStagger }: StageLayout, index: number, count: number): number {
+function nodeReach({ nodeRing, nodeStagger }: StageLayout, index: number, count: number): number {
   return nodeRing - nodeStagger * (count % 2 === 1 && index === count - 1 ? 2 : index % 2);
 }
 
-export function nodeAngle(index: number, count: number): number {
-  return (index * 360) / Math.max(1, count);
+export function evenAngles(count: number): number[] {
+  return Array.from({ length: count }, (_, index) => (index * 360) / count);
 }
 
-export function nodePoints(layout: StageLayout, count: number): Point[] {
-  return Array.from({ length: count }, (_, index) => at(layout.centre, nodeAngle(index, count), nodeReach(layout, index, count)));
+/** Where the nodes stand on a ring with one token each: at the start of its partition. `null` if they have none, or would touch. */
+export function tokenAngles(picture: ClusterPicture | null): number[] | null {
+  const angles = picture?.nodes.map(({ tokens }) => (tokens?.length === 1 ? (360 * (tokens[0] ?? 0)) / picture.owners.length : NaN));
+  const isApart = angles?.every((angle, node) => angle >= 0 && angles.slice(0, node).every((other) => Math.abs(turn(other, angle)) >= TOKEN_DEGREES_MIN));
+  return isApart === true ? (angles ?? null) : null;
+}
+
+export function nodePoints(layout: StageLayout): Point[] {
+  return layout.angles.map((angle, index) => at(layout.centre, angle, nodeReach(layout, index, layout.angles.length)));
 }
 
 export function meets(box: Box, other: Box): boolean {
@@ -274,25 +277,13 @@ export function isClientTop({ centre, radius }: StageLayout, { y }: Point): bool
   return y < centre.y - radius * 0.6;
 }
 
-/** Degrees beside the entry node, and those of them where its line meets no end of a route to that node. */
+/** Degrees beside the entry node. */
 const CLIENT_SHIFTS = [0, 8, -8, 16, -16, 24, -24, 32, -32, 40, -40, 48, -48, 62, -62, 76, -76, 100, -100, 130, -130];
-const CLIENT_ASIDE = { from: 16, to: 48 } as const;
 
-/** As far from the entry node as it takes; where a route leads there, first on the side that it does not come from, then on that. */
-function clientShifts(entryAngle: number, routeFrom: number | null): readonly number[] {
-  if (routeFrom === null) {
-    return CLIENT_SHIFTS;
-  }
-  const beyond = turn(routeFrom, entryAngle) < 0 ? -1 : 1;
-  const isAside = (shift: number): boolean => shift >= CLIENT_ASIDE.from && shift <= CLIENT_ASIDE.to;
-  const rank = (shift: number): number => (isAside(shift * beyond) ? 0 : isAside(-shift * beyond) ? 1 : 2);
-  return [...CLIENT_SHIFTS].sort((a, b) => rank(a) - rank(b));
-}
-
-/** Where the client stands: beside its entry node, outside the ring, at the first angle with room. `routeFrom`: of the arc whose route leads to that node. */
-export function clientPoint(layout: StageLayout, entryAngle: number, busy: readonly number[], taken: readonly Box[] = [], routeFrom: number | null = null): Point | null {
+/** Where the client stands: beside its entry node, outside the ring, at the first angle with room. */
+export function clientPoint(layout: StageLayout, entryAngle: number, busy: readonly number[], taken: readonly Box[] = []): Point | null {
   const distance = layout.radius + (layout.compact ? 20 : 46);
-  for (const shift of clientShifts(entryAngle, routeFrom)) {
+  for (const shift of CLIENT_SHIFTS) {
     const angle = (entryAngle + shift + 360) % 360;
     // The quarters have their ticks and numerals there, and the walk its stops and words.
     if (busy.some((other) => Math.abs(turn(angle, other)) < BUSY_DEGREES)) {

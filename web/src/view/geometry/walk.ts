@@ -7,9 +7,8 @@
 import type { KeyPicture, WalkStep } from "kvorum";
 import { SLOT_COUNT } from "../../model/scene.ts";
 import { wordBox } from "./labels.ts";
-import { at, text, turn, type Point } from "./polar.ts";
-import type { RouteRequest } from "./routes.ts";
-import { isFree, LETTERED_PARTITIONS_MAX, meets, nodeAngle, type Box, type StageLayout } from "./stage.ts";
+import { at, text, type Point } from "./polar.ts";
+import { isFree, LETTERED_PARTITIONS_MAX, meets, type Box, type StageLayout } from "./stage.ts";
 
 /** `hint`: a fallback in use; `spare`: one that is passed by; `fallbackDown`: either, and Down. */
 export type StopRole = "owner" | "down" | "hint" | "spare" | "fallbackDown";
@@ -184,35 +183,6 @@ function spread(arcs: readonly number[], radius: number, scale: number): number[
   });
   // Already at their arcs: the plain walk, one stop to an arc.
   return shared === 1 && angles.every((angle, index) => Math.abs(angle - (arcs[index] ?? 0)) < 1) ? [...arcs] : angles;
-}
-
-const ROUTES: Readonly<Record<StopRole, RouteRequest["role"] | null>> = {
-  owner: "owner",
-  down: "down",
-  hint: "hint",
-  // It holds nothing, so nothing leads there.
-  spare: null,
-  fallbackDown: "down",
-};
-
-/** Routes of all stops: those that leave one arc do so side by side, ordered by where they go, so that they do not cross. */
-export function routeRequests(walk: WalkLayout, key: KeyPicture, partitionCount: number, nodeCount: number): RouteRequest[] {
-  const step = 360 / partitionCount;
-  const groups = new Map<number, Stop[]>();
-  for (const stop of walk.stops) {
-    if (ROUTES[stop.role] !== null) {
-      groups.set(stop.step.partition, [...(groups.get(stop.step.partition) ?? []), stop]);
-    }
-  }
-  return [...groups.values()].flatMap((stops) => {
-    const sorted = [...stops].sort((a, b) => turn(a.arcAngle, nodeAngle(a.step.node, nodeCount)) - turn(b.arcAngle, nodeAngle(b.step.node, nodeCount)));
-    const space = walk.isFanned ? 1.6 : Math.min(1.6, (step * 0.8) / Math.max(1, stops.length - 1));
-    return sorted.flatMap(({ step: { node }, role, arcAngle }, index): RouteRequest[] => {
-      const middle = walk.isFanned ? slotAngle(key) : arcAngle;
-      const route = ROUTES[role];
-      return route === null ? [] : [{ node, role: route, from: middle + (index - (sorted.length - 1) / 2) * space, to: nodeAngle(node, nodeCount) }];
-    });
-  });
 }
 
 function word(layout: StageLayout, angle: number, radius: number, width: number): Stop["word"] {

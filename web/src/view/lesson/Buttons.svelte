@@ -6,12 +6,12 @@
   import { useView } from "../context.ts";
   import { w } from "./text.svelte.ts";
 
-  let { lesson, isFigure, href, hasQuestion }: { lesson: LessonScene; isFigure: boolean; href: string | null; hasQuestion: boolean } = $props();
+  let { lesson, isFigure, isBare, href, hasQuestion }: { lesson: LessonScene; isFigure: boolean; isBare: boolean; href: string | null; hasQuestion: boolean } = $props();
   const { actions } = useView();
   const phase = $derived(lesson.phase);
   const isOver = $derived(phase === "answered");
   const isInSetup = $derived(lesson.run?.isInSetup === true);
-  const hasNext = $derived(lesson.step + 1 < lesson.steps);
+  const hasNext = $derived(!isBare && lesson.step + 1 < lesson.steps);
 
   /** It stays one element, so that it keeps the focus from step to step. */
   const primary = $derived.by((): { label: string; name?: string; act?: LessonAct } => {
@@ -41,7 +41,7 @@
   {:else if isOver && primary.name !== "again"}
     <button type="button" class="quiet" data-act="again" onclick={() => actions.lesson({ kind: "again" })}>{w("repeat")}</button>
   {/if}
-  {#if isFigure ? lesson.step > 0 && phase !== "running" : phase === "asked" && (lesson.step > 0 || lesson.number > 1)}
+  {#if isFigure ? !isBare && lesson.step > 0 && phase !== "running" : phase === "asked" && (lesson.step > 0 || lesson.number > 1)}
     <button type="button" class="quiet" data-act="back" onclick={() => actions.lesson({ kind: "back" })}>{w("back")}</button>
   {/if}
   {#if href !== null}

@@ -1,5 +1,6 @@
 <!-- The figures that a step names, one under the other. -->
 <script lang="ts">
+  import { sharesOf } from "../../model/lessons/moved.ts";
   import type { LessonScene } from "../../model/scene.ts";
   import { useView } from "../context.ts";
   import { brokenPromise } from "../names.ts";
@@ -18,7 +19,6 @@
   import Shares from "./figures/Shares.svelte";
   import Tables from "./figures/Tables.svelte";
   import Times from "./figures/Times.svelte";
-  import Tokens from "./figures/Tokens.svelte";
   import Versions from "./figures/Versions.svelte";
   import { hasPart } from "./parts.ts";
   import { w } from "./text.svelte.ts";
@@ -28,14 +28,14 @@
   const { picture } = $derived(scene);
   const { run } = $derived(lesson);
   const isPoked = $derived(lesson.phase === "poked");
-  const hasRing = $derived(hasPart(lesson, "nodes", "probes", "partitions", "gossip"));
+  const hasRing = $derived(hasPart(lesson, "nodes", "circle", "arcs", "probes", "partitions", "gossip"));
   /** Those still to come are `undefined`: their rows are kept free, so that nothing jumps. */
   const requests = $derived((run?.requests ?? []).map((number) => scene.requests.find((one) => one.number === number && one.startedUs < (lesson.pokedUs ?? Infinity))));
   const violation = $derived(scene.verdict?.violations[0]);
 </script>
 
 {#if picture !== null}
-  {#if !hasRing && !hasPart(lesson, "shares", "tokens")}
+  {#if !hasRing && !hasPart(lesson, "shares")}
     <div class="switches">{#each picture.nodes as { name }, node (name)}<NodeSwitch {node} />{/each}</div>
   {/if}
   {#each lesson.parts as part (part.kind)}
@@ -43,7 +43,7 @@
       <Cluster name="nodes" notes={hasPart(lesson, "queue") ? ownerNotes(scene, picture) : keyNotes(scene, picture)} />
     {:else if part.kind === "probes"}
       {@const watched = watchedNode(scene)}
-      <Cluster name="probes" notes={probeNotes(scene, picture, watched)} detail={{ hasKey: false, showsSuspicion: (node) => node === watched, showsFlight: ({ label, request }) => label === "flight.probe" || request !== null }} />
+      <Cluster name="probes" notes={probeNotes(scene, picture, watched)} detail={{ showsSuspicion: (node) => node === watched, showsFlight: ({ label, request }) => label === "flight.probe" || request !== null }} />
     {:else if part.kind === "requests" && run !== null}
       <Requests {requests} />
     {:else if part.kind === "times" && run !== null}
@@ -73,9 +73,13 @@
     {:else if part.kind === "partitions"}
       <Partitions {picture} />
     {:else if part.kind === "shares"}
-      <Shares title={w("copiesHeld")} amounts={picture.nodes.map(({ partitions }) => partitions)} switches={hasRing ? null : "nodes"} />
-    {:else if part.kind === "tokens"}
-      <Tokens whole={run === null ? (part.before ?? part.after) : part.after} isWalked={run !== null || part.before !== null || isPoked} />
+      <Shares title={w("copiesHeld")} amounts={picture.nodes.map(({ partitions }) => partitions)} hasSwitches={!hasRing} />
+    {:else if part.kind === "circle"}
+      <Cluster name="circle" dial="circle" notes={keyNotes(scene, picture)} />
+    {:else if part.kind === "arcs"}
+      {@const isDense = picture.nodes.some(({ tokens = [] }) => tokens.length > 1)}
+      <Cluster name="arcs" dial={isDense ? "table" : "circle"} notes={picture.nodes.map(() => ({ role: "", body: "", tone: "plain" }))} detail={{ hasKey: false }} />
+      <div style:visibility={run === null && !isPoked ? "hidden" : undefined}><Shares title={w(isDense ? "denseShare" : "ringShare")} amounts={sharesOf(picture)} unit="%" /></div>
     {:else if part.kind === "gossip"}
       <Gossip {picture} {run} {isPoked} />
     {/if}

@@ -17,6 +17,8 @@
     href?: string | null;
   } = $props();
   const { scene, say } = useView();
+  /** In the essay a figure is one step without words: the text around it has them. */
+  const isBare = $derived(isFigure && href === null);
   const lesson = $derived(scene.lesson);
   const step = $derived(lesson === null ? undefined : text.stepOf(lesson));
   const phase = $derived(lesson?.phase);
@@ -40,10 +42,10 @@
   {#if text.isMissing}
     <p class="c-down" role="alert">{t("error.part")}</p>
   {:else if lesson !== null && step !== undefined}
-    <section class="lesson" class:figure={isFigure} class:held={heldHeight !== undefined} aria-label={text.titleOf(lesson.name)} data-lesson={lesson.name} data-step={lesson.step} data-phase={lesson.phase} data-truth={lesson.result?.truth}>
+    <section class="lesson" class:figure={isFigure} class:bare={isBare} class:held={heldHeight !== undefined} aria-label={text.titleOf(lesson.name)} data-lesson={lesson.name} data-step={lesson.step} data-phase={lesson.phase} data-truth={lesson.result?.truth}>
       <div class="title">
         {#if !isFigure}<h1>{text.titleOf(lesson.name)}</h1>{/if}
-        {#if lesson.steps > 1}<span class="m">{w("step", { step: lesson.step + 1, steps: lesson.steps })}</span>{/if}
+        {#if lesson.steps > 1 && !isBare}<span class="m">{w("step", { step: lesson.step + 1, steps: lesson.steps })}</span>{/if}
       </div>
       <div class="stage" bind:clientHeight={stageHeight} style:--held-height={heldHeight}>
         {#if phase !== "opening"}<Figures {lesson} />{/if}
@@ -53,8 +55,8 @@
         </p>
       </div>
       <div class="pokes">{#if phase !== "opening"}<PokeBar {lesson} />{/if}</div>
-      <StepText {lesson} {step} {isFigure} />
-      <Buttons {lesson} {isFigure} {href} hasQuestion={step.ask !== undefined} />
+      <StepText {lesson} {step} {isFigure} {isBare} />
+      <Buttons {lesson} {isFigure} {isBare} {href} hasQuestion={step.ask !== undefined} />
     </section>
   {/if}
 </div>
@@ -119,6 +121,7 @@
   }
   .pokes {
     grid-area: pokes;
+    align-self: center;
   }
   @container lesson (width < 600px) {
     .lesson.held {
@@ -144,12 +147,22 @@
     .figure {
       grid-template-columns: clamp(15em, 35%, 27em) minmax(0, 1fr);
     }
+    .bare {
+      grid-template: "stage stage" 1fr "text text" auto "buttons pokes" auto / auto minmax(0, 1fr);
+      row-gap: 4px;
+    }
+    .bare .title {
+      display: none;
+    }
     h1 {
       font-size: 1.45em;
     }
     .stage {
       gap: 0.6em;
       font-size: calc(clamp(12px, min(1.6cqw, 2.6cqh), 18px) * var(--lesson-scale, 1));
+    }
+    .bare .stage {
+      font-size: 14px;
     }
     .caption {
       display: block;

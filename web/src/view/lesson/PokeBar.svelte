@@ -13,27 +13,24 @@
   const QUEUE_COMMANDS = { put: "RPUSH", get: "LMOVE" };
   const onPoke = usePoke();
   const nodes = $derived(scene.picture?.nodes ?? []);
-  const isModel = $derived(hasPart(lesson, "tokens"));
   let chosen = $state<number | null>(null);
   /** Until the reader chooses, a node that can answer. */
   const through = $derived(chosen ?? Math.max(0, nodes.findIndex(({ isRunning }) => isRunning)));
 </script>
 
 <div class="bar">
-  <p class="c-flight">{t(isModel ? "poke.inviteServer" : hasPart(lesson, "nodes", "probes", "partitions") ? "poke.inviteRing" : "poke.inviteNode")}</p>
+  <p class="c-flight">{t(hasPart(lesson, "nodes", "circle", "arcs", "probes", "partitions") ? "poke.inviteRing" : "poke.inviteNode")}</p>
   {#if (scene.picture?.cuts.length ?? 0) > 0}<button type="button" onclick={() => onPoke(healAll())}>{healAll().label}</button>{/if}
-  {#if !isModel}
-    {#each ["put", "get"] as const as verb (verb)}
-      <button type="button" lang="en" data-send={verb} onclick={() => actions.lesson({ kind: "send", verb, through })}>{hasPart(lesson, "queue") ? QUEUE_COMMANDS[verb] : verb}</button>
-    {/each}
-    {#if nodes.length > 1}
-      <label>
-        <span class="m">{t("poke.via")}</span>
-        <select bind:value={() => through, (node) => (chosen = node)}>
-          {#each nodes as { name }, node (name)}<option value={node}>{nameIn(scene, node)}</option>{/each}
-        </select>
-      </label>
-    {/if}
+  {#each ["put", "get"] as const as verb (verb)}
+    <button type="button" lang="en" data-send={verb} onclick={() => actions.lesson({ kind: "send", verb, through })}>{hasPart(lesson, "queue") ? QUEUE_COMMANDS[verb] : verb}</button>
+  {/each}
+  {#if nodes.length > 1}
+    <label>
+      <span class="m">{t("poke.via")}</span>
+      <select bind:value={() => through, (node) => (chosen = node)}>
+        {#each nodes as { name }, node (name)}<option value={node}>{nameIn(scene, node)}</option>{/each}
+      </select>
+    </label>
   {/if}
 </div>
 

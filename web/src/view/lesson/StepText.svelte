@@ -10,7 +10,7 @@
   import Question from "./Question.svelte";
   import { closingOf, w } from "./text.svelte.ts";
 
-  let { lesson, step, isFigure }: { lesson: LessonScene; step: StepWords; isFigure: boolean } = $props();
+  let { lesson, step, isFigure, isBare }: { lesson: LessonScene; step: StepWords; isFigure: boolean; isBare: boolean } = $props();
   const { scene, say } = useView();
   const SENT_COUNT_MAX = 3;
   const { phase, result, prediction, pokedUs } = $derived(lesson);
@@ -30,13 +30,13 @@
 
 <div class="text" role="group" aria-label={t("lesson.label")}>
   {#if phase === "poked"}
-    <p class="m optional">{step.say}</p>
+    {#if !isBare}<p class="m optional">{step.say}</p>{/if}
     <div class="came-out poked" aria-live="polite">
       {#if hasPart(lesson, "queue")}<p>{w("queuePoked")}</p>
-      {:else if sent.length > 0}<Requests requests={sent} />{:else}<p>{t(hasPart(lesson, "tokens") ? "poke.changedModel" : "poke.changed")}</p>{/if}
+      {:else if sent.length > 0}<Requests requests={sent} />{:else}<p>{t("poke.changed")}</p>{/if}
       {#if violation !== undefined}<p class="b c-down">{brokenPromise(violation.checker)}</p>{/if}
     </div>
-  {:else}
+  {:else if !isBare}
     <p class:m={closing !== ""} class:optional={!isAsking && !isFigure}>{step.say}</p>
     {#if step.ask !== undefined && isAsking && !isFigure}
       <Question {lesson} ask={step.ask} choices={step.choices ?? []} />

@@ -2,6 +2,7 @@
 <script lang="ts">
   import { t, tn } from "../../messages/later.ts";
   import { useView } from "../context.ts";
+  import { isOneRedis } from "../kinds.ts";
   import Icon from "../parts/Icon.svelte";
   import { healthLook } from "./health.ts";
 
@@ -19,5 +20,5 @@
   <span>{look.members}</span>
   {#if worst !== undefined}<span lang="en">{worst.message}</span>{/if}
   {#if moving > 0}<span>{tn("health.partitions", moving)}</span>{/if}
-  <span>{tn("health.hints", hints)}</span>
+  {#if !isOneRedis(scene)}<span>{tn("health.hints", hints)}</span>{/if}
 {/if}

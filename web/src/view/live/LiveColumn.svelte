@@ -3,6 +3,7 @@
   import { decimal, list, number, shown } from "../../messages/index.svelte.ts";
   import { t } from "../../messages/later.ts";
   import { useView } from "../context.ts";
+  import { isOneRedis } from "../kinds.ts";
   import { nameIn, namesIn } from "../names.ts";
   import { sentenceOf } from "../trouble.ts";
   import Siblings from "../key/Siblings.svelte";
@@ -57,7 +58,9 @@
 </script>
 
 {#snippet counts()}
-  {#if live && scene.picture}
+  {#if isOneRedis(scene)}
+    {#await import("../overview/Databases.svelte") then { default: Databases }}<Databases sizes={live?.report?.sizes ?? []} />{/await}
+  {:else if live && scene.picture}
     <section>
       <h2>{t("live.keys")}</h2>
       <div class="rows count">
@@ -76,7 +79,7 @@
   {#if scene.picture}
     <section>
       {#if key}
-        <h2><span class="name">{key.key}</span><span class="end">{t("key.slot", { slot: key.slot })}</span></h2>
+        <h2><span class="name">{key.key}</span>{#if !isOneRedis(scene)}<span class="end">{t("key.slot", { slot: key.slot })}</span>{/if}</h2>
         <WalkList {key} />
         <div class="t12 value" data-value>
           {#if key.collection}
@@ -119,7 +122,7 @@
   {/if}
 {/snippet}
 {#snippet facts()}
-  {#if scene.picture && space}
+  {#if scene.picture && space && !isOneRedis(scene)}
     <div class="m t12">{t("live.facts", { epoch: scene.picture.epoch, n: space.n, r: space.r, w: space.w })}</div>
   {/if}
 {/snippet}

@@ -1,7 +1,8 @@
-<!-- The problems of a live cluster with their next steps, in the words of `kvorum status`. -->
+<!-- The problems of a live cluster. -->
 <script lang="ts">
   import { t } from "../../messages/later.ts";
   import { useView } from "../context.ts";
+  import Problem from "./Problem.svelte";
 
   const { scene } = useView();
   const problems = $derived(scene.live?.report?.problems ?? []);
@@ -12,11 +13,7 @@
     <h2>{t("live.problems")}</h2>
     <ul class="rows t12">
       {#each problems as { code, severity, message, next_step }, index (index)}
-        <li data-problem={code}>
-          <b class="b {severity === 'critical' ? 'c-down' : 'c-hint'}">{t(severity === "critical" ? "health.critical" : "live.warning")}</b>
-          <span lang="en">{message}</span>
-          <p class="m">{t("live.nextStep")} <span lang="en">{next_step}</span></p>
-        </li>
+        <li data-problem={code}><Problem {severity} {message} {next_step} /></li>
       {/each}
     </ul>
   </section>

@@ -3,6 +3,7 @@
   import { number } from "../../messages/index.svelte.ts";
   import { t } from "../../messages/later.ts";
   import { useView } from "../context.ts";
+  import { isOneRedis } from "../kinds.ts";
   import { hasLeft, nameIn, stateName } from "../names.ts";
   import CommitLog from "./CommitLog.svelte";
   import HashTree from "./HashTree.svelte";
@@ -52,7 +53,7 @@
       {:else}
         <p class="t12 m none">{t("inside.noRead")}</p>
       {/if}
-      <Repair node={inside} {width} />
+      {#if !isOneRedis(scene)}<Repair node={inside} {width} />{/if}
       {#if inside.tree && !isTreeFirst}<HashTree tree={inside.tree} node={scene.selectedNode} />{/if}
     {:else}
       <p class="m none">{t(summary.isRunning ? "inside.waiting" : hasLeft(summary) ? "inside.left" : summary.state === "joining" ? "inside.unstarted" : "inside.stopped")}</p>

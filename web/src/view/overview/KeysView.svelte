@@ -2,7 +2,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import { lookUp, t } from "../../messages/overview.ts";
-  import { ALL_KEYS, addressOf, hashOf } from "../../model/overview/address.ts";
+  import { ALL_KEYS, TYPES, addressOf, hashOf } from "../../model/overview/address.ts";
   import type { Change, Keys } from "../../model/overview/keys.svelte.ts";
   import type { ClusterStatus, Word } from "../../model/overview/overview.svelte.ts";
   import ChangeOutcome from "./ChangeOutcome.svelte";
@@ -35,9 +35,9 @@
     side?.scrollIntoView();
   }
 
-  function find(event: Event, database: number): void {
+  function find(event: Event, database: number, type = address.type): void {
     event.preventDefault();
-    const next = { database, query, isLiteral: address.isLiteral && query === address.query, key: null };
+    const next = { database, query, isLiteral: address.isLiteral && query === address.query, type, key: null };
     keys.endSearch();
     if (hashOf(next) === hash) keys.go(next);
     else location.hash = hashOf(next);
@@ -60,6 +60,13 @@
     </select>
   </label>
   <label class="pattern"><span class="m">{t("keys.pattern")}</span><input class="field-in mono" bind:value={query} placeholder="user:" autocapitalize="off" spellcheck="false" /></label>
+  <label>
+    <span class="m">{t("keys.type")}</span>
+    <select class="field-in" value={address.type} onchange={(event) => find(event, address.database, event.currentTarget.value)}>
+      <option value="">{t("keys.anyType")}</option>
+      {#each TYPES as type (type)}<option lang="en">{type}</option>{/each}
+    </select>
+  </label>
   <button type="submit" class="primary">{t("keys.search")}</button>
 </form>
 {#if asked === null}<p class="controls c-down" role="alert">{t("keys.badAddress")}</p>{/if}

@@ -8,8 +8,8 @@
 
   let { members }: { members: readonly Member[] } = $props();
 
-  function stateOf({ state, answers, leaving, refilling, away, refusing }: Member): string {
-    const notes = [[leaving, "leaving"], [refilling, "refilling"], [away, "away"], [refusing !== null, "refusing"], [!answers && state !== "down", "noAnswer"]] as const;
+  function stateOf({ state, answers, leaving, refilling, away, refusing, replicas, progress }: Member): string {
+    const notes = [[leaving, "leaving"], [refilling, "refilling"], [away, "away"], [refusing !== null, "refusing"], [!answers && state !== "down", "noAnswer"], [replicas === 0 && progress === null && !leaving, "ownsNothing"]] as const;
     return [t(`state.${state}`), ...notes.filter(([isSo]) => isSo).map(([, name]) => t(`overview.${name}`))].join(", ");
   }
 </script>

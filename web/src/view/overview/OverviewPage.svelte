@@ -34,9 +34,9 @@
     <span class="brand"><Logo /><b class="b t15" lang="en">{t("app.name")}</b></span>
     <nav aria-label={t("nav.views")}>
       <a href="#overview" class:on={isOverview} aria-current={isOverview ? "page" : undefined}>{t("nav.overview")}</a>
-      <a href="#keys" class:on={isKeys} aria-current={isKeys ? "page" : undefined}>{t("overview.keys")}</a>
+      <a href="#keys" class:on={isKeys} aria-current={isKeys ? "page" : undefined}>{t("nav.keys")}</a>
       <a href="#console" class:on={isConsole} aria-current={isConsole ? "page" : undefined}>{t("nav.console")}</a>
-      <a href="./?live={location.hostname}:{port}">{t("overview.ring")}</a>
+      <a href="./?live={location.hostname}:{port}">{t("nav.cluster")}</a>
       <a href="./#lesson=server">{t("nav.lessons")}</a>
     </nav>
     <span class="grow"></span>

@@ -4,6 +4,7 @@
   import { list } from "../../messages/index.svelte.ts";
   import type { Overview } from "../../model/overview/overview.svelte.ts";
   import { HEALTH_MARKS } from "../live/health.ts";
+  import Problem from "../live/Problem.svelte";
   import Icon from "../parts/Icon.svelte";
   import Databases from "./Databases.svelte";
   import Failed from "./Failed.svelte";
@@ -43,9 +44,7 @@
     <ul class="words">
       {#each cluster.problems as { code, severity, message, next_step, nodes }, index (index)}
         <li class={severity} data-problem={code}>
-          <b class="b {severity === 'critical' ? 'c-down' : 'c-hint'}">{t(severity === "critical" ? "health.critical" : "live.warning")}</b>
-          <span lang="en">{message}</span>
-          <p class="m">{t("live.nextStep")} <span lang="en">{next_step}</span></p>
+          <Problem {severity} {message} {next_step} />
           <p class="q t12">{t("overview.reportedBy", { names: list(nodes) })}</p>
         </li>
       {/each}

@@ -11,7 +11,6 @@
   import Tabs from "../parts/Tabs.svelte";
   import RequestList from "../request/RequestList.svelte";
   import RequestView from "../request/RequestView.svelte";
-  import CommandRow from "../stage/CommandRow.svelte";
   import Composer from "../stage/Composer.svelte";
   import FaultKeys from "../stage/FaultKeys.svelte";
   import Matrix from "../stage/Matrix.svelte";
@@ -97,7 +96,7 @@
       <FaultKeys isRoomy />
     {/if}
   </div>
-  {#if scene.mode === "live"}<CommandRow isCompact />{:else if tab !== "console"}<Composer isCompact />{/if}
+  {#if scene.mode === "simulated" && tab !== "console"}<Composer isCompact />{/if}
 </aside>
 
 <style>

@@ -29,7 +29,7 @@
   const room = $derived(((layout.radius - layout.band / 2) * 2 * Math.PI) / count);
   const fits = (node: number): boolean => textWidth(nameIn(scene, node), 11, 700) + 4 <= room;
   const shown = $derived(
-    isTracked ? [] : letters(layout, owners).filter((one) => held.has(one.partition) || (figure !== null ? figure.hasLetters : !layout.compact && (fits(one.node) || one.node === scene.selectedNode))),
+    isTracked ? [] : letters(layout, owners).filter((one) => held.has(one.partition) || figure !== null || (!layout.compact && (fits(one.node) || one.node === scene.selectedNode))),
   );
   const free = $derived(numerals.filter((_, quarter) => !busy.some((angle) => Math.abs(turn(angle, quarter * 90)) < 6)));
   const ANCHORS = { start: "", middle: "mid-a", end: "end-a" } as const;

@@ -1,8 +1,11 @@
 <script lang="ts">
   import { t } from "../../messages/index.svelte.ts";
+  import { useScene } from "../context.ts";
   import type { GlyphName, Role } from "../glyphs.ts";
+  import { isOneRedis } from "../kinds.ts";
   import Icon from "../parts/Icon.svelte";
 
+  const scene = useScene();
   const items: readonly { glyph: GlyphName; role: Role; key: "owner" | "hint" | "down" | "flight" | "siblings" }[] = [
     { glyph: "owner", role: "owner", key: "owner" },
     { glyph: "hint", role: "hint", key: "hint" },
@@ -13,7 +16,7 @@
 </script>
 
 <ul class="legend t12 m" aria-label={t("legend.label")}>
-  {#each items as { glyph, role, key } (key)}
+  {#each items.filter(({ key }) => !isOneRedis(scene) || (key !== "hint" && key !== "siblings")) as { glyph, role, key } (key)}
     <li><Icon name={glyph} {role} />{t(`legend.${key}`)}</li>
   {/each}
 </ul>

@@ -50,7 +50,7 @@
   const parted = $derived(halvesOf(picture?.cuts ?? [], nodes.length).filter(({ one, other }) => one.length + other.length === nodes.length));
   /** Single links that are cut, each with a mark of its own. */
   const broken = $derived(
-    parted.some((halves) => cutLine(layout, halves, nodes.length) !== null) || (parted.length > 0 && points.length > MESH_MAX)
+    parted.some((halves) => cutLine(layout, halves) !== null) || (parted.length > 0 && points.length > MESH_MAX)
       ? []
       : (picture?.cuts ?? []).flatMap(([from, to]) => {
           const [a, b] = [points[from], points[to]];
@@ -61,7 +61,7 @@
   );
   const cuts = $derived(
     parted.flatMap((halves) => {
-      const line = cutLine(layout, halves, nodes.length);
+      const line = cutLine(layout, halves);
       if (line === null) {
         return [];
       }
@@ -72,9 +72,8 @@
 </script>
 
 {#if part === "mesh"}
-  {@const stroke = figure === null ? "var(--hair)" : "var(--rule)"}
-  <path d={mesh.whole} {stroke} />
-  <path d={mesh.broken} {stroke} stroke-dasharray="2 4" />
+  <path d={mesh.whole} stroke="var(--hair)" />
+  <path d={mesh.broken} stroke="var(--hair)" stroke-dasharray="2 4" />
 {:else}
   {#each cuts as { line, dx, dy }, index (index)}
     {#each [1, -1] as side (side)}

@@ -3,7 +3,7 @@
   import { number, t } from "../../messages/index.svelte.ts";
   import { useScene } from "../context.ts";
   import type { Point } from "../geometry/polar.ts";
-  import { nodeAngle, type StageLayout } from "../geometry/stage.ts";
+  import type { StageLayout } from "../geometry/stage.ts";
 
   let { layout, points, current, isSelection = false, labelOf, onPress, onMove, onKey }: {
     layout: StageLayout;
@@ -56,7 +56,7 @@
           style:top="{point.y - length}px"
           style:width="{2 * size}px"
           style:height="{2 * length}px"
-          style:transform={length > size ? `rotate(${String(nodeAngle(index, nodes.length))}deg)` : undefined}
+          style:transform={length > size ? `rotate(${String(layout.angles[index])}deg)` : undefined}
           aria-label={labelOf(index)}
           aria-pressed={isSelection ? current === index : undefined}
           aria-keyshortcuts={isSelection && index < 9 ? number(index + 1) : undefined}

@@ -1,31 +1,31 @@
-<!-- The one drawing of a cluster, for the playground and all figures. Its layers: dial and routes, moving messages, nodes. -->
+<!-- The one drawing of a cluster, for the playground and all figures. Its layers: dial and links, moving messages, nodes. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
   import { useScene } from "../context.ts";
   import { wordBox, type Spot } from "../geometry/labels.ts";
   import { textWidth } from "../geometry/measured.svelte.ts";
   import type { Point } from "../geometry/polar.ts";
-  import { routeBoxes, routes as routesOf } from "../geometry/routes.ts";
-  import { nodeReach, type StageLayout } from "../geometry/stage.ts";
-  import { isArcOf, routeRequests, walkLayout } from "../geometry/walk.ts";
+  import type { StageLayout } from "../geometry/stage.ts";
+  import { isArcOf, slotAngle, walkLayout } from "../geometry/walk.ts";
   import { isStandIn } from "../key/status.ts";
   import { isDown } from "../names.ts";
+  import Circle from "./Circle.svelte";
   import Dial from "./Dial.svelte";
   import DialMarks from "./DialMarks.svelte";
-  import type { FigureDetail } from "./figure.ts";
+  import type { DialKind, FigureDetail } from "./figure.ts";
   import Links from "./Links.svelte";
   import Messages from "./Messages.svelte";
-  import Routes from "./Routes.svelte";
   import Stations from "./Stations.svelte";
   import Walk from "./Walk.svelte";
   import WalkArcs from "./WalkArcs.svelte";
   import { stopWords } from "./words.ts";
 
-  let { layout, points, numerals = [], figure = null, children }: {
+  let { layout, points, numerals = [], dial = "table", figure = null, children }: {
     layout: StageLayout;
     /** Of the nodes. */
     points: readonly Point[];
     numerals?: readonly (Spot & { readonly text: string })[];
+    dial?: DialKind;
     figure?: FigureDetail | null;
     /** Lies above the links, and below the messages and nodes. */
     children: Snippet;
@@ -34,7 +34,6 @@
   let messages = $state<Messages>();
 
   const { width, height } = $derived(layout);
-  const nodeCount = $derived(points.length);
   const partitions = $derived(scene.picture?.owners.length || 64);
   const key = $derived(scene.picture !== null && scene.picture.owners.length > 0 && figure?.hasKey !== false ? scene.keyPicture : null);
   const walk = $derived(
@@ -57,17 +56,8 @@
   const held = $derived(
     new Map((walk?.isFanned === false ? walk.stops : []).filter((stop) => isArcOf(stop, owners)).map((stop) => [stop.step.partition, looks[stop.role]])),
   );
-  const visited = $derived(new Map(walk?.stops.map((stop) => [stop.step.node, stop.arcAngle])));
-  const radii = $derived({
-    start: layout.radius - layout.band,
-    endOf: (node: number) => nodeReach(layout, node, nodeCount) + layout.nodeClear + (layout.compact ? -1 : 1),
-    lanes: layout.lanes,
-    corner: layout.corner,
-  });
-  const routes = $derived(walk === null || key === null ? [] : routesOf(layout.centre, routeRequests(walk, key, partitions, nodeCount), radii));
-  /** Addresses are long, so they would lie across routes; short words have a casing. */
-  const lines = $derived(scene.mode === "live" ? routes.flatMap((route) => routeBoxes(layout.centre, route, radii)) : []);
-  const busy = $derived(walk?.stops.map((stop) => stop.angle) ?? []);
+  const visited = $derived(new Map(walk?.stops.map((stop) => [stop.step.node, stop.role])));
+  const busy = $derived(dial === "table" ? (walk?.stops.map((stop) => stop.angle) ?? []) : []);
   /** Without a cluster, the error message takes the place of the nodes. */
   const hasNodes = $derived(scene.picture !== null || scene.trouble === null);
 
@@ -82,19 +72,19 @@
 </script>
 
 <svg class="layer" {width} {height} aria-hidden="true">
-  <Dial {layout} selected={figure === null ? scene.selectedNode : null} />
-  {#if walk && !walk.isFanned}<WalkArcs {layout} {walk} {owners} step={360 / partitions} />{/if}
-  <DialMarks {layout} {numerals} {held} {busy} {figure} />
-  {#if hasNodes}<Links {layout} {points} {figure} part="mesh" />{/if}
-  {#if walk && key}
-    {#key scene.selectedKey}<Routes {layout} {routes} casing={figure === null ? 4 : 1} />{/key}
-    {#if figure === null}<Walk {layout} {walk} {key} />{/if}
+  {#if dial === "table"}
+    <Dial {layout} selected={figure === null ? scene.selectedNode : null} />
+    {#if walk && !walk.isFanned}<WalkArcs {layout} {walk} {owners} step={360 / partitions} />{/if}
+    <DialMarks {layout} {numerals} {held} {busy} {figure} />
+    {#if walk && key && figure === null}<Walk {layout} {walk} {key} />{/if}
   {/if}
+  {#if hasNodes}<Links {layout} {points} {figure} part="mesh" />{/if}
+  {#if dial === "circle"}<Circle {layout} from={key === null ? null : slotAngle(key)} stops={walk?.stops ?? []} />{/if}
   <Links {layout} {points} {figure} part="marks" />
 </svg>
 {@render children()}
 <div class="pass"><Messages bind:this={messages} {layout} {points} {figure} /></div>
-{#if hasNodes}<svg class="layer pass" {width} {height} aria-hidden="true"><Stations {layout} {points} {figure} {busy} taken={walk?.taken ?? []} held={visited} {lines} /></svg>{/if}
+{#if hasNodes}<svg class="layer pass" {width} {height} aria-hidden="true"><Stations {layout} {points} {figure} {busy} taken={walk?.taken ?? []} held={visited} /></svg>{/if}
 
 <style>
   .layer {

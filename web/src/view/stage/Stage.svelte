@@ -8,7 +8,8 @@
   import { sidesOf } from "../geometry/cut.ts";
   import { numeralSpots } from "../geometry/dial.ts";
   import type { Point } from "../geometry/polar.ts";
-  import { LETTERED_PARTITIONS_MAX, matrixRoom, nodePoints, stageLayout, TRACKED_NODES_MAX } from "../geometry/stage.ts";
+  import { LETTERED_PARTITIONS_MAX, matrixRoom, nodePoints, stageLayout, tokenAngles, TRACKED_NODES_MAX } from "../geometry/stage.ts";
+  import { isOneRedis, isPlain } from "../kinds.ts";
   import { nameIn, stateName } from "../names.ts";
   import { ui } from "../ui.svelte.ts";
   import { liveCorners, simulatedCorners } from "./corners.ts";
@@ -36,9 +37,10 @@
   /** Before the first picture, as many hollow nodes as the page starts with. */
   const nodeCount = $derived(scene.picture?.nodes.length ?? 5);
   const partitions = $derived(scene.picture?.owners.length || 64);
-  const isTracked = $derived(partitions > LETTERED_PARTITIONS_MAX);
-  const hasCorners = $derived(!isCompact && !isBare && width >= 620 && height >= (ui.isNarrow ? 548 : 470));
-  const hasMatrix = $derived(hasCorners && scene.mode === "simulated" && scene.picture !== null && nodeCount <= 7);
+  const hasDial = $derived(!isOneRedis(scene));
+  const isTracked = $derived(hasDial && partitions > LETTERED_PARTITIONS_MAX);
+  const hasCorners = $derived(!isCompact && !isBare && width >= (isPlain(scene) ? 500 : 620) && height >= (ui.isNarrow && !isPlain(scene) ? 548 : 470));
+  const hasMatrix = $derived(hasCorners && !isPlain(scene) && scene.mode === "simulated" && scene.picture !== null && nodeCount <= 7);
   const names = $derived(Array.from({ length: nodeCount }, (_, node) => nameIn(scene, node)));
   const sampledOneIn = $derived(scene.live?.sampledOneIn ?? 1);
   /** Of a live cluster whose dial has tracks: what the marks outside it are, and whose tracks those are. */
@@ -51,10 +53,10 @@
   );
   const corners = $derived(!hasCorners ? null : scene.mode === "live" ? liveCorners(landed, tracks) : simulatedCorners(hasMatrix, names));
   const layout = $derived(
-    stageLayout({ width, height, nodeCount, partitionCount: partitions, compact: isCompact, corners, replicas: scene.picture?.keyspace.n ?? 3 }),
+    stageLayout({ width, height, nodeCount, partitionCount: hasDial ? partitions : 0, compact: isCompact, corners, replicas: scene.picture?.keyspace.n ?? 3, angles: tokenAngles(scene.picture) }),
   );
-  const points = $derived(nodePoints(layout, nodeCount));
-  const numerals = $derived(isCompact || isBare ? [] : numeralSpots(layout, isTracked).map((spot, quarter) => ({ ...spot, text: number((quarter * SLOT_COUNT) / 4) })));
+  const points = $derived(nodePoints(layout));
+  const numerals = $derived(isCompact || isBare || !hasDial ? [] : numeralSpots(layout, isTracked).map((spot, quarter) => ({ ...spot, text: number((quarter * SLOT_COUNT) / 4) })));
   /** The sentences of the matrix stand level with the ring's upper left. */
   const isWalkNear = $derived((ring?.walkAngles() ?? []).some((angle) => (angle % 360) > 245 && (angle % 360) < 325));
   const canCut = $derived(scene.mode === "simulated" && scene.picture !== null && !isCompact);
@@ -119,7 +121,7 @@
 
 <div class="stage" role="group" aria-label={t("stage.label")} class:compact={isCompact} bind:clientWidth={width} bind:clientHeight={height} data-stage>
   {#if width > 0 && height > 0}
-    <Ring bind:this={ring} {layout} {points} {numerals}>
+    <Ring bind:this={ring} {layout} {points} {numerals} dial={hasDial ? "table" : "none"}>
       <!-- Pointing at the stage is a second way to what the buttons and keys do. -->
       <div class="layer" role="presentation" onpointerdown={onDown} onpointermove={onMove} onpointerup={onUp} onpointercancel={() => (drag = null)}>
         {#if drag}<svg {width} {height} aria-hidden="true"><line x1={drag.from.x} y1={drag.from.y} x2={drag.to.x} y2={drag.to.y} stroke="var(--down)" stroke-width="1.4" stroke-dasharray="5 4" /></svg>{/if}
@@ -129,7 +131,7 @@
     {#if hasCorners && scene.picture}
       {#if hasMatrix}<div class="corner matrix"><Matrix room={matrixRoom(layout, nodeCount, isWalkNear)} /></div>{/if}
       {#if hasTracks}<div class="corner matrix t12 m">{@render titled(landed)}</div>{/if}
-      <div class="corner quorum"><Quorum /></div>
+      {#if hasDial && !isPlain(scene)}<div class="corner quorum"><Quorum /></div>{/if}
       {#if scene.mode === "simulated"}
         <div class="corner faults"><FaultKeys /></div>
       {:else if hasTracks}

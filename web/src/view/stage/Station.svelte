@@ -3,11 +3,12 @@
   import type { NodeSummary } from "kvorum";
   import { LETTERED_RADIUS_MIN } from "../geometry/labels.ts";
   import { arc, short } from "../geometry/polar.ts";
+  import type { StopRole } from "../geometry/walk.ts";
   import { isDown } from "../names.ts";
   import Glyph from "../parts/Glyph.svelte";
   import type { Tone } from "./figure.ts";
 
-  let { node, name, x, y, radius, clear, tone, isSelected, isBeyond = false, isCompact }: {
+  let { node, name, x, y, radius, clear, tone, role, isSelected, isBeyond = false, isCompact }: {
     node: NodeSummary;
     name: string;
     x: number;
@@ -17,6 +18,8 @@
     clear: number;
     /** `null` outside of figures. */
     tone: Tone | null;
+    /** For the selected key. Outside of figures, it colours the nodes that keep a copy. */
+    role?: StopRole | undefined;
     isSelected: boolean;
     /** On the other side of a cut: it runs, and is not reached from here. */
     isBeyond?: boolean;
@@ -26,8 +29,9 @@
   const down = $derived(isDown(node.state));
   /** Nobody has said yet that it is Down. */
   const isStopped = $derived(node.state === "stopped");
-  const edge = $derived(isStopped && tone === null ? "muted" : down ? "down" : tone === null || tone === "plain" ? "ink" : tone === "empty" ? "owner" : tone);
-  const isFilled = $derived(!down && edge === tone);
+  const look = $derived(tone ?? (!isSelected && (role === "owner" || role === "hint") ? role : "plain"));
+  const edge = $derived(isStopped && tone === null ? "muted" : down ? "down" : look === "plain" || look === "empty" ? "ink" : look);
+  const isFilled = $derived(!down && edge === look);
   const comes = $derived(node.state === "joining" || node.state === "refilling");
   const paused = $derived(node.state === "paused");
   const hasGauge = $derived(!down && !isCompact && radius > 14);
@@ -38,7 +42,7 @@
   const mark = $derived(isTiny ? radius / 12 : Math.min(tone === null ? 1 : 2, radius / 15));
   const hint = $derived(tone !== null ? 9 : (isCompact ? 8.5 : 11) * Math.min(1, radius / 22));
   const letter = $derived(tone !== null ? Math.max(11, radius * 0.85) : Math.min(isCompact ? 15 : name.length > 1 ? 16 : 20, (radius * (isCompact ? 0.8 : 0.82)) , (radius * 2.6) / name.length));
-  const ink = $derived(isFilled ? (tone === "hint" ? "on-hint" : "on-role") : isSelected && !down ? "bg" : down || paused ? "muted" : "ink");
+  const ink = $derived(isFilled ? (look === "hint" ? "on-hint" : "on-role") : isSelected && !down ? "bg" : down || paused ? "muted" : "ink");
   const origin = { x: 0, y: 0 };
   const diamond = (r: number): string => `M0-${short(r)}L${short(r)} 0 0 ${short(r)}-${short(r)} 0Z`;
 </script>
@@ -52,7 +56,7 @@
   {:else}
     <circle
       r={radius}
-      fill={isFilled ? `var(--${tone === "hint" ? "hint-fill" : edge})` : isBeyond ? "var(--beyond)" : "var(--bg)"}
+      fill={isFilled ? `var(--${look === "hint" ? "hint-fill" : edge})` : isBeyond ? "var(--beyond)" : "var(--bg)"}
       stroke="var(--{edge})"
       stroke-width={isTiny ? 1.5 : isSelected ? 3 : 2}
       stroke-dasharray={down ? (isTiny ? "2.6 2" : "5 4.2") : comes ? (isTiny ? "1.2 2.4" : "1.5 4") : undefined}
@@ -77,7 +81,7 @@
     {:else if down}
       {#if !isTiny}<circle r={isCompact ? 7 : 9} fill="var(--bg)" />{/if}
       <Glyph name="down" role="down" scale={isCompact ? 0.8 : 1} />
-    {:else if node.state === "suspect" && !isFilled}
+    {:else if node.state === "suspect" && (tone === null || !isFilled)}
       <circle r="8" fill="var(--bg)" stroke="var(--down)" stroke-width="1.6" />
       <text class="mid-a w7 c-down" y="4" font-size="11">{node.reporters.length}</text>
     {:else if paused}

@@ -6,13 +6,14 @@
   import { discsOf, isLandmark, LETTERED_RADIUS_MIN, LINE_HEIGHT, placeLabels, spotsOf, THINNED_MIN, type Spot } from "../geometry/labels.ts";
   import { textWidth } from "../geometry/measured.svelte.ts";
   import { short, type Point } from "../geometry/polar.ts";
-  import { clientPoint, isClientTop, nodeAngle, type Box, type StageLayout } from "../geometry/stage.ts";
+  import { clientPoint, isClientTop, type Box, type StageLayout } from "../geometry/stage.ts";
+  import type { StopRole } from "../geometry/walk.ts";
   import { isDown, nameIn, standingWords, stateName } from "../names.ts";
   import { sideOfEach } from "../standing.ts";
   import type { FigureDetail } from "./figure.ts";
   import Station from "./Station.svelte";
 
-  let { layout, points, figure, busy, taken, held, lines }: {
+  let { layout, points, figure, busy, taken, held }: {
     layout: StageLayout;
     points: readonly Point[];
     figure: FigureDetail | null;
@@ -20,10 +21,8 @@
     busy: readonly number[];
     /** By the words of the walk. */
     taken: readonly Box[];
-    /** Nodes that the walk of the selected key leads to, with the angles of their arcs. */
-    held: ReadonlyMap<number, number>;
-    /** What words keep off. */
-    lines: readonly Box[];
+    /** The nodes that have to do with the selected key. */
+    held: ReadonlyMap<number, StopRole>;
   } = $props();
   const scene = useScene();
   const ANCHORS = { start: "", middle: "mid-a", end: "end-a" } as const;
@@ -39,7 +38,7 @@
     if (entry === undefined || node === undefined || (figure !== null && followed?.outcome !== "running")) {
       return null;
     }
-    const from = figure !== null ? layout.centre : clientPoint(layout, nodeAngle(entry, points.length), busy, taken, held.get(entry) ?? null);
+    const from = figure !== null ? layout.centre : clientPoint(layout, layout.angles[entry] ?? 0, busy, taken);
     if (from === null) {
       return null;
     }
@@ -118,7 +117,6 @@
         return point === undefined ? [] : [{ node, widths, spots: spotsOf(layout, point, node, nodes.length, own.length, isAddressed) }];
       }),
       discsOf(layout, points),
-      lines,
     );
     return { said, placed };
   }
@@ -152,7 +150,7 @@
 {#each points as point, index (index)}
   {@const node = nodes[index]}
   {#if node}
-    <Station {node} name={nameIn(scene, index)} x={point.x} y={point.y} radius={layout.nodeRadius} clear={layout.nodeClear} tone={figure === null ? null : (figure.tones[index] ?? "plain")} isSelected={figure === null && scene.selectedNode === index} isBeyond={figure === null && isBeyond(index)} isCompact={layout.compact} />
+    <Station {node} name={nameIn(scene, index)} x={point.x} y={point.y} radius={layout.nodeRadius} clear={layout.nodeClear} tone={figure === null ? null : (figure.tones[index] ?? "plain")} role={held.get(index)} isSelected={figure === null && scene.selectedNode === index} isBeyond={figure === null && isBeyond(index)} isCompact={layout.compact} />
   {:else}
     <circle cx={point.x} cy={point.y} r={layout.nodeRadius} fill="var(--bg)" stroke="var(--ink)" stroke-width="2" />
   {/if}

@@ -1,6 +1,6 @@
 <!-- The bits of a small Bloom filter, and those that three keys pick. -->
 <script lang="ts">
-  import type { SmallFilter } from "../../../model/lessons/textbook.ts";
+  import type { SmallFilter } from "../../../model/lessons/filter.ts";
   import { w } from "../text.svelte.ts";
 
   let { filter, isAsked }: { filter: SmallFilter; isAsked: boolean } = $props();

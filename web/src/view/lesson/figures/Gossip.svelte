@@ -25,7 +25,6 @@
     }),
   );
   const detail: Partial<FigureDetail> = {
-    hasKey: false,
     showsSuspicion: () => false,
     showsFlight: ({ label }) => label !== "flight.repair",
   };

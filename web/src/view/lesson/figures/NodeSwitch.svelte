@@ -8,11 +8,7 @@
   import Station from "../../stage/Station.svelte";
   import { usePoke } from "../poke.ts";
 
-  let { node, isModel = false }: {
-    node: number;
-    /** In the textbook's ring a server is removed, not killed. */
-    isModel?: boolean;
-  } = $props();
+  let { node }: { node: number } = $props();
   const scene = useScene();
   const onPoke = usePoke();
   const summary = $derived(scene.picture?.nodes[node]);
@@ -23,7 +19,7 @@
 {#if summary !== undefined}
   <!-- A node that has left the cluster cannot come back. While none runs, nobody can tell who is a member. -->
   {@const isGone = hasLeft(summary) && !isAllDown(scene)}
-  {@const label = isGone ? t("node.button", { node: name, state: t("state.left") }) : isModel ? t(summary.isRunning ? "poke.remove" : "poke.return", { node: name }) : poke.label}
+  {@const label = isGone ? t("node.button", { node: name, state: t("state.left") }) : poke.label}
   <button type="button" disabled={isGone} aria-label={label} title={label} data-node={summary.name} onclick={() => onPoke(poke)}>
     <svg viewBox="-18 -18 36 36" aria-hidden="true">
       <Station node={summary} {name} x={0} y={0} radius={15} clear={0} tone="plain" isSelected={false} isCompact />

@@ -40,15 +40,16 @@
   }
   td,
   [scope="col"] {
-    width: 18%;
+    width: 17%;
   }
   [scope="row"] {
     text-align: left;
     font-weight: 400;
+    white-space: nowrap;
   }
   .both {
-    color: var(--owner);
+    background: var(--band);
     font-weight: 600;
-    border-inline: 2px solid var(--owner);
+    border-inline: 2px solid var(--ink);
   }
 </style>

@@ -1,4 +1,4 @@
-<!-- The real ring: equal partitions with their first owners, the key's partition, and where its fallback comes from. -->
+<!-- The table of a server: equal partitions with their first owners, the key's partition, and where its fallback comes from. -->
 <script lang="ts">
   import type { ClusterPicture } from "kvorum";
   import { useView } from "../../context.ts";
@@ -14,7 +14,7 @@
   const ownersOf = (partition: number): string => w("ownersAre", { partition, nodes: namesIn(scene, picture.owners[partition] ?? []).join(", ") });
 </script>
 
-<Cluster name="partitions" notes={keyNotes(scene, picture)} detail={{ hasLetters: true }} />
+<Cluster name="partitions" notes={keyNotes(scene, picture)} dial="table" />
 <p>
   {#if key === null || scene.requests.length === 0}
     <span class="m">{w("partitionCount", { count: picture.owners.length })}</span>

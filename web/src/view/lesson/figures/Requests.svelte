@@ -4,6 +4,7 @@
   import { useView } from "../../context.ts";
   import { nameIn } from "../../names.ts";
   import { quorumName, w } from "../text.svelte.ts";
+  import { toneOf } from "./notes.ts";
 
   let { requests }: { requests: readonly (RequestModel | undefined)[] } = $props();
   const { scene } = useView();
@@ -13,12 +14,12 @@
     return [asked, quorumName(scene, verb, needed)].filter((part) => part !== "").join(", ");
   }
 
-  function answerOf({ verb, outcome, received }: RequestModel): { text: string; role: string } {
-    if (outcome === "running") return { text: w("waiting"), role: "flight" };
+  function answerOf({ verb, value, outcome, received }: RequestModel): { text: string; role: string } {
+    if (outcome === "running") return { text: w("waiting"), role: "muted" };
     if (outcome !== "done") return { text: w(outcome === "notDone" ? "refused" : "inDoubt"), role: "down" };
-    if (verb !== "get") return { text: w("stored"), role: "owner" };
-    const text = (received?.values ?? []).map((value) => `“${value}”`).join(" | ") || w("noValue");
-    return received?.isOld === true ? { text: w("stale", { value: text }), role: "conflict" } : { text, role: "owner" };
+    if (verb !== "get") return { text: w("stored"), role: toneOf(scene, value) };
+    const text = (received?.values ?? []).map((one) => `“${one}”`).join(" | ") || w("noValue");
+    return { text: received?.isOld === true ? w("stale", { value: text }) : text, role: toneOf(scene, received?.values.join(" | ")) };
   }
 </script>
 

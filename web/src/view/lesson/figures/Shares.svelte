@@ -4,12 +4,12 @@
   import { nameIn } from "../../names.ts";
   import NodeSwitch from "./NodeSwitch.svelte";
 
-  let { title, amounts, unit = "", switches = null }: {
+  let { title, amounts, unit = "", hasSwitches = false }: {
     title: string;
     amounts: readonly number[];
     unit?: string;
     /** Puts a button under each bar, where no other figure has one for the node. */
-    switches?: "nodes" | "servers" | null;
+    hasSwitches?: boolean;
   } = $props();
   const { scene } = useView();
   const most = $derived(Math.max(1, ...amounts));
@@ -20,8 +20,8 @@
     {#each amounts as amount, node (node)}
       <li>
         <span class="bar" style:height="{(2.4 * amount) / most}em" style:margin-top="{2.4 - (2.4 * amount) / most}em"></span>
-        {#if switches !== null}<NodeSwitch {node} isModel={switches === "servers"} />{/if}
-        <span>{#if switches === null}<b class="b">{nameIn(scene, node)}</b>{/if} {amount}{unit}</span>
+        {#if hasSwitches}<NodeSwitch {node} />{/if}
+        <span>{#if !hasSwitches}<b class="b">{nameIn(scene, node)}</b>{/if} {amount}{unit}</span>
       </li>
     {/each}
   </ul>
@@ -42,7 +42,7 @@
     display: grid;
     justify-items: center;
     gap: 2px;
-    width: 3.9em;
+    flex: 0 1 3.9em;
     white-space: nowrap;
   }
   .bar {

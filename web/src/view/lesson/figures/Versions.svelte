@@ -5,6 +5,7 @@
   import { seenBy, type SeenRow } from "../../key/versions.ts";
   import { actorName } from "../../names.ts";
   import { w } from "../text.svelte.ts";
+  import { toneOf } from "./notes.ts";
 
   const { scene } = useView();
   const key = $derived(scene.keyPicture);
@@ -23,11 +24,11 @@
 
 <ul data-figure="versions">
   {#each dropped as { number, value } (number)}
-    <li class="dropped"><s class="b">“{value}”</s><span class="c-down">{w("dropped")}</span></li>
+    <li class="c-{toneOf(scene, value)}"><s class="b">“{value}”</s><span class="c-down">{w("dropped")}</span></li>
   {/each}
   {#if key !== null}
     {#each seenBy(key).rows as row (row.sibling.dot)}
-      <li class:sibling={key.siblings.length > 1}><b class="b">“{row.sibling.value}”</b><span class="m">{isLww ? w("latest") : w("vector", { vector: vectorOf(key, row) })}</span></li>
+      <li class="c-{toneOf(scene, row.sibling.value)}"><b class="b">“{row.sibling.value}”</b><span class="m">{isLww ? w("latest") : w("vector", { vector: vectorOf(key, row) })}</span></li>
     {/each}
   {/if}
 </ul>
@@ -46,15 +47,9 @@
     padding: 0.4em;
     text-align: center;
     background: var(--band);
-    border-top: 3px solid var(--owner);
+    border-top: 3px solid;
   }
   .b {
     font-size: 1.25em;
-  }
-  .sibling {
-    border-color: var(--conflict);
-  }
-  .dropped {
-    border-color: var(--down);
   }
 </style>

@@ -4,21 +4,31 @@ import { reachersOf } from "../../../model/lessons/step.ts";
 import type { Scene } from "../../../model/scene.ts";
 import type { Note } from "../../figure/note.ts";
 import { nameIn } from "../../names.ts";
+import type { Tone } from "../../stage/figure.ts";
 import { w } from "../text.svelte.ts";
+
+const VALUE_TONES = ["owner", "conflict", "flight", "fourth", "fifth"] as const;
+
+/** A value has one colour wherever it stands. Values take them in the order in which they were written. */
+export function toneOf({ requests }: Scene, value: string | null | undefined): Tone {
+  const values = [...new Set(requests.flatMap((request) => request.value ?? []))];
+  return VALUE_TONES[values.indexOf(value ?? "") % VALUE_TONES.length] ?? "muted";
+}
 
 /**
  * A picture tells only whether a copy is current, and of a strong key not even that. Any other holds the last value that its node
  * acknowledged, or read for a client: an owner of a strong key catches up before it answers.
  */
-function valueOf(scene: Scene, copy: CopyPicture): string {
+function heldBy(scene: Scene, copy: CopyPicture): Pick<Note, "body" | "tone"> {
   const siblings = scene.keyPicture?.siblings ?? [];
   const isStrong = scene.picture?.keyspace.mode === "strong";
-  if (copy.isCurrent && !isStrong) return siblings.length > 1 ? w("versionCount", { count: siblings.length }) : `“${siblings[0]?.value ?? ""}”`;
+  const isNewest = copy.isCurrent && !isStrong;
+  if (isNewest && siblings.length > 1) return { body: w("versionCount", { count: siblings.length }), tone: "muted" };
   const last = scene.requests.findLast(({ verb, legs, coordinator, outcome }) =>
     verb === "put" ? legs.some((leg) => leg.node === copy.node && (leg.syncedUs !== null || leg.answer === "ack")) : isStrong && outcome === "done" && coordinator === copy.node,
   );
-  const value = last?.value ?? last?.received?.values[0];
-  return value === undefined ? w("older") : `“${value}”`;
+  const value = (isNewest ? siblings[0]?.value : (last?.value ?? last?.received?.values[0])) ?? null;
+  return { body: value === null ? w("older") : `“${value}”`, tone: toneOf(scene, value) };
 }
 
 function stoppedWord(scene: Scene, node: number): string {
@@ -40,10 +50,9 @@ export function keyNotes(scene: Scene, picture: ClusterPicture): Note[] {
     const stoodIn = request?.verb === "get" && request.votes.some((vote) => vote.node === node && vote.hinted);
     const ownerRole = isHandedTo ? (isProposed ? "proposer" : "coordinator") : slowMs > 0 ? "slowOwner" : "owner";
     const role = hintFor !== null ? w("hintFor", { node: nameIn(scene, hintFor) }) : isOwner ? w(ownerRole) : stoodIn ? w("stoodIn") : "";
-    const body = !isRunning ? stoppedWord(scene, node) : copy !== undefined ? valueOf(scene, copy) : isOwner ? w("noValue") : "";
-    const isNewest = picture.keyspace.mode === "strong" ? body === `“${key?.siblings[0]?.value ?? ""}”` : copy?.isCurrent;
-    const ownerTone = copy === undefined ? "empty" : isNewest === true ? "owner" : "conflict";
-    return { role, body, tone: !isRunning ? "down" : hintFor !== null || stoodIn ? "hint" : isOwner ? ownerTone : "plain" };
+    if (!isRunning) return { role, body: stoppedWord(scene, node), tone: "down" };
+    if (copy !== undefined) return { role, ...heldBy(scene, copy) };
+    return { role, body: isOwner ? w("noValue") : "", tone: stoodIn ? "hint" : isOwner ? "empty" : "plain" };
   });
 }
 
