@@ -14,7 +14,7 @@ const TERMS = [
   [/consistent hashing/i, "first node clockwise", /안정 해시/, "시계 방향으로 처음"],
   [/virtual node/i, "100 places on the ring", /가상 노드/, "100자리"],
   [/partition/i, "slices, called partitions", /파티션/, "조각인 파티션"],
-  [/owner/i, "nodes that keep each one", /담당/, "사본을 보관할 담당 노드"],
+  [/owner/i, "these three are its owners", /담당/, "이 셋이 담당 노드"],
   [/fallback|stood in/i, "stands in, as a fallback", /대체 노드/, "다음 노드가 대체 노드로"],
   [/\bN\b/, "has N owners", /\bN\b/, "담당 노드가 N개"],
   [/coordinat/i, "counts their answers", /중재/, "응답을 세는 노드"],

@@ -36,7 +36,6 @@ describe("a key that holds a collection", { timeout: HANG_MS }, () => {
     await act(page, "selectKey", "jobs");
     await page.locator("[data-elements]").waitFor();
     assert.match(await page.locator("[data-value]").innerText(), /list of length 1,202\s+<b>first<\/b>\s+0xff00\s+job 0[^]*job 7\s+and 1,192 more/);
-    await page.locator("code", { hasText: /^redis-cli -p \d+ lrange jobs 0 9$/ }).waitFor();
     assert.deepEqual(await violations(page), []);
     await close();
   });

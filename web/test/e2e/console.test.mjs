@@ -8,7 +8,7 @@ import { after, before, describe } from "node:test";
 import { setTimeout as after_ms } from "node:timers/promises";
 import { it, matrix } from "../../../wasm/npm/test/matrix.mjs";
 import { Node } from "./cluster.mjs";
-import { HANG_MS, NODE_FLAGS, PATIENCE_MS, act, crowded, fixture, open, tabOf, violations, withDist, withPatience } from "./harness.mjs";
+import { FORMED_US, HANG_MS, NODE_FLAGS, PATIENCE_MS, act, crowded, fixture, open, tabOf, violations, withDist, withPatience } from "./harness.mjs";
 import { freePorts } from "./ports.mjs";
 
 const stand = fixture({ flags: NODE_FLAGS });
@@ -33,14 +33,20 @@ function consoleOf(page) {
 }
 
 /** A list, a transaction and a cancelled pop, which look the same in both consoles. Ends in database 1. */
-async function useList(page) {
+async function useList(page, isSimulated = false) {
   const { field, last, reaches, type, reply, click } = consoleOf(page);
   await field.pressSequentially("rpu");
   await field.press("Tab");
   assert.equal(await page.locator("#console-hint").innerText(), "RPUSH key element [element ...]");
-  assert.match(await reply(`RPUSH jobs "${MARKUP}"`), /NOAPSAFE/);
-  await click("Switch to database 1");
-  assert.equal(await reply(await field.inputValue()), "(integer) 1");
+  if (isSimulated) {
+    await type(`RPUSH jobs "${MARKUP}"`);
+    await click("Run it in database 1");
+    await last.getByText("(integer) 1").waitFor();
+  } else {
+    assert.match(await reply(`RPUSH jobs "${MARKUP}"`), /NOAPSAFE/);
+    await click("Switch to database 1");
+    assert.equal(await reply(await field.inputValue()), "(integer) 1");
+  }
   assert.equal(await reply('MULTI\nRPUSH jobs "서울\\xff"\nLRANGE jobs 0 -1'), "QUEUED");
   assert.match(await page.locator("#console-prompt").innerText(), /\[1\]\(TX\)>$/);
   assert.equal(await reply("exec"), `1) (integer) 2\n2) 1) "${MARKUP}"\n   2) "서울\\xff"`);
@@ -59,7 +65,7 @@ describe("the simulated console", { timeout: HANG_MS }, () => {
     const { type, click } = consoleOf(page);
     await act(page, "setSlowMotion", false);
     await click("Console");
-    await useList(page);
+    await useList(page, true);
     await page.getByRole("heading", { name: "jobs", exact: true }).waitFor();
     await click("Request");
     await page.getByRole("heading", { name: "LLEN jobs" }).waitFor();
@@ -70,14 +76,33 @@ describe("the simulated console", { timeout: HANG_MS }, () => {
     await close();
   });
 
+  it("takes a student's first tries in the plain playground, whose other controls are one click away", async () => {
+    const { page, close } = await open(stand.browser, `${stand.site.page}?play`, { isNew: true, width: 1280, height: 800 });
+    const { last, type, reply, click } = consoleOf(page);
+    await act(page, "setSlowMotion", false);
+    await page.waitForFunction((us) => window.kvorum.scene.nowUs >= us, FORMED_US);
+    await page.locator("[data-fault=halves]").waitFor();
+    assert.equal(await page.locator("[data-digest], [data-meaning], [data-verdict], .lanes").count(), 0);
+    assert.deepEqual([...(await crowded(page)), ...(await violations(page))], []);
+    await click("Console");
+    assert.deepEqual([await reply("put cart:42 milk"), await reply("get cart:42")], ["OK", '"milk"']);
+    await type("LPUSH jobs a b");
+    await click("Run it in database 1");
+    await last.getByText("(integer) 2").waitFor();
+    assert.equal(await reply("LMOVE jobs working LEFT RIGHT"), '"b"');
+    await click("All controls");
+    await page.locator("[data-digest]").waitFor();
+    await close();
+  });
+
   matrix({ short: [], long: [320, 390] }, (width) => `works by touch, in Korean, at ${width} px`, async (width) => {
     const { page, close } = await open(stand.browser, stand.site.page, { width, height: 844, language: "ko", theme: "light", context: { hasTouch: true } });
     const { field, last, click } = consoleOf(page);
     await act(page, "setSlowMotion", false);
     await page.getByRole("tab", { name: "콘솔" }).tap();
-    for (const name of ["SET cart:42 milk", "실행", "이전 명령"]) await click(name);
+    for (const name of ["put cart:42 milk", "실행", "이전 명령"]) await click(name);
     await last.getByText("OK").waitFor();
-    assert.equal(await field.inputValue(), "SET cart:42 milk");
+    assert.equal(await field.inputValue(), "put cart:42 milk");
     assert.deepEqual([await violations(page), await crowded(page)], [[], []]);
     await close();
   });

@@ -56,10 +56,11 @@ describe("a figure", { timeout: HANG_MS }, () => {
   /** Its kind, its lesson and step, the node to kill, and what the lesson shows then. */
   const KINDS = [
     ["engine", "server", 0, "a", /lost with the process/],
-    ["tokens", "clockwise", 0, "b", /b\s0%/],
-    ["partitions", "clockwise", 2, "b", /b owner declared down/],
+    ["arcs", "clockwise", 1, "b", /You have changed the cluster/],
+    ["partitions", "clockwise", 3, "b", /b owner declared down/],
     ["moved", "ring", 0, "c", /You have changed the cluster/],
-    ["nodes", "copies", 0, "d", /d owner declared down/],
+    ["circle", "copies", 0, "c", /c owner declared down/],
+    ["nodes", "quorum", 0, "c", /c owner declared down/],
     ["probes", "failure", 0, "e", /reports e/],
     ["gossip", "gossip", 0, "k", /18 \/ 18/],
     ["queue", "queue", 0, "b", /b owner declared down/],
@@ -80,7 +81,7 @@ describe("a figure", { timeout: HANG_MS }, () => {
       await resultOf(page, name, step);
       await page.locator(`[data-figure=${kind}]`).waitFor();
       const closing = await page.locator(".came-out").innerText();
-      const [kill, start] = (kind === "tokens" ? ["Remove server", "Return server"] : ["Kill node", "Start node"]).map((verb) => button(page, `${verb} ${node}`));
+      const [kill, start] = ["Kill node", "Start node"].map((verb) => button(page, `${verb} ${node}`));
       await kill.click();
       await says(page, "[data-phase=poked]", consequence);
       assert.notEqual(await page.locator(".came-out").innerText(), closing);

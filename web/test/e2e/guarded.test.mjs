@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as after_ms } from "node:timers/promises";
 import { HEALTHY, threeGuarded } from "./cluster.mjs";
-import { HANG_MS, NODE_FLAGS, PATIENCE_MS, act, fixture, open, shows, withDist, withPatience } from "./harness.mjs";
+import { HANG_MS, NODE_FLAGS, PATIENCE_MS, fixture, open, shows, withDist, withPatience } from "./harness.mjs";
 
 const stand = fixture({ flags: NODE_FLAGS });
 const PASSWORD = "open: sesame";
@@ -46,9 +46,6 @@ describe("a page behind a password", { timeout: HANG_MS }, () => {
       await after_ms(100);
     }
     await page.locator(HEALTHY).first().waitFor();
-    await act(page, "selectKey", "price:$HOME");
-    await page.getByRole("textbox", { name: "user" }).fill("ann");
-    assert.match(await page.locator("code").innerText(), /^redis-cli -p \d+ --tls --cacert ca\.crt --user ann --askpass get 'price:\$HOME'$/);
     await close();
   });
 });

@@ -153,7 +153,7 @@ export async function resize(page, width, height) {
 }
 
 /**
- * An empty tab in a profile of its own. Unless `isNew`, it is that of somebody who has closed the lessons.
+ * An empty tab in a profile of its own. Unless `isNew`, it is that of somebody who has closed the lessons and asked for all controls.
  * @param {import("playwright-core").Browser} browser
  * @param {{ language?: string, theme?: string, width?: number, height?: number, motion?: "reduce" | "no-preference", allow?: RegExp, font?: keyof FONTS, isNew?: boolean,
  *   before?: (page: import("playwright-core").Page) => Promise<unknown> }} [options]
@@ -166,7 +166,7 @@ export async function tabOf(browser, options = {}) {
     ([language, theme, lesson]) => {
       // Blank pages, and frames in other sites, have no storage.
       if (window !== window.top || location.protocol === "about:") return;
-      if (lesson !== null) localStorage.setItem("kvorum.lesson", lesson);
+      if (lesson !== null) Object.assign(localStorage, { "kvorum.lesson": lesson, "kvorum.controls": "all" });
       localStorage.setItem("kvorum.language", language);
       localStorage.setItem("kvorum.theme", theme);
     },

@@ -45,7 +45,9 @@ describe("the Keys view", { timeout: HANG_MS, concurrency: 1 }, () => {
     const { page, close, sees, press } = await visit("#keys");
     await sees("found", /keys so far.*\d+ % searched/s);
     await press("Search further");
-    await sees("found", /2\d\d keys so far/);
+    await sees("found", /1,\d\d\d keys so far/);
+    await press("other:7:");
+    await page.locator("[data-found] tr:has([aria-expanded=true]) + tr", { hasText: /other:7:\d+\s*string/ }).waitFor();
     const finds = async (query, expected) => {
       await page.getByRole("textbox").fill(query);
       await page.keyboard.press("Enter");
@@ -69,6 +71,11 @@ describe("the Keys view", { timeout: HANG_MS, concurrency: 1 }, () => {
     redis(1, String.raw`set "session:\xff" "\x80\x04name\x00Ada"`, `set order '{"id":9007199254740993,"note":"${"x".repeat(20_000)}"}'`, ...entries);
     const { page, close, sees, press } = await visit("#keys?db=1");
     const open = (name) => page.locator("[data-found]").getByRole("link", { name }).click();
+    const types = page.getByRole("combobox", { name: "Type" });
+    await types.selectOption("stream");
+    await sees("found", /^1 key;.*events/s);
+    await types.selectOption("any");
+    await sees("found", /^3 keys;.*events.*order.*session/s);
     await open("session:\\xff");
     await press("Hex");
     await sees("value", "80 04 6e");

@@ -19,19 +19,19 @@ async function hurry(page) {
 /** What the last picture of a step must say, in English: the subject of its closing sentence. */
 const LAST_PICTURES = {
   server: [/Memtable.*cart:42 = “milk”.*Commit log.*put cart:42 “milk” synced.*stored/, /replayed from the log.*refused.*“milk”/],
-  clockwise: [/cart:42 . → . → ./, /cart:42 . → . → ./, /partition 61: a, b, d.*fallback c/],
-  ring: [/17% moved Consistent hashing 50% moved Hash modulo n.*cart:42.*f 32/, /17% moved.*b 0/],
+  clockwise: [/cart:42 a owner “milk” b owner “milk” c owner “milk”/, /a 19%.*g 8%/, /a 1\d%.*g 1\d%/, /partition 61: a, b, d.*fallback c/],
+  ring: [/17% moved Consistent hashing 50% moved Hash modulo n.*cart:42.*f 33/, /16% moved.*b 0/],
   copies: [/coordinator “milk”/, /a owner declared down b owner declared down.*stood in.*“milk”$/],
   quorum: [/W 2: the client waited.*b [\d.]+ ms, not needed/, /W 3: the client waited 20\d ms/],
   consistency: [/“old”, stale.*“new”$/, /W 2 stored stored.*R 2 answered answered/],
   failure: [/a no link to b b counts as up c reaches b/, /b declared down.*reports b/],
   gossip: [/19 \/ 19/],
-  hint: [/c hint for b “milk”/, /b owner “milk” d owner/],
-  repair: [/c hint for b “bread”/, /b owner “milk” c disk lost.*first difference/, /b owner “bread”.*roots are equal/],
-  cap: [/a owner “milk, bread”.*d owner “milk, cheese”.*stored.*stored/, /b owner “milk, bread”.*d owner “milk” .*stored.*refused.*refused/, /get via d “milk, bread”$/],
-  conflict: [/“milk, bread” vector \[a: 2, d: 0\] “milk, cheese” vector \[a: 1, d: 1\]/, /“milk, bread” stored, then dropped “milk, cheese”/],
-  strong: [/a proposer “bread” b owner declared down.*d owner “bread”.*stored$/, /a owner declared down b owner “bread”.*d owner “bread”.*via b “bread”$/, /a owner declared down b owner “bread”.*d owner declared down.*refused$/],
-  queue: [/proposer.*d owner declared down.*Waiting job3 Working job2 Done job1 LRANGE/, /e declared down.*Waiting empty Working empty Done job1 job2 job3/],
+  hint: [/d hint for b “milk”/, /b owner “milk” c owner “milk”$/],
+  repair: [/d hint for b “bread”/, /b owner “milk”.*d disk lost.*first difference/, /b owner “bread”.*roots are equal/],
+  cap: [/a owner “milk, bread”.*c owner “milk, cheese”.*stored.*stored/, /b owner “milk, bread”.*c owner “milk” .*stored.*refused.*refused/, /get via c “milk, bread”$/],
+  conflict: [/“milk, bread” vector \[a: 2, c: 0\] “milk, cheese” vector \[a: 1, c: 1\]/, /“milk, bread” stored, then dropped “milk, cheese”/],
+  strong: [/a proposer “bread” b owner declared down.*c owner “bread”.*stored$/, /a owner declared down b owner “bread”.*c owner “bread”.*via b “bread”$/, /a owner declared down b owner “bread”.*c owner declared down.*refused$/],
+  queue: [/proposer.*e owner declared down.*Waiting job3 Working job2 Done job1 LRANGE/, /d declared down.*Waiting empty Working empty Done job1 job2 job3/],
   power: [/Memtable.*cart:42 was flushed.*Commit log.*no longer needed.*SSTable.*\d+ entries holds cart:42/, /“bread” replayed from the log.*SSTable.*\d+ entries.*“bread”$/],
   bloom: [/SSTable.*Found/, /certainly absent [01 ]+.*though it is absent/, /Read in vain/],
   promise: [/stored A write was lost/, /No acknowledged write was lost/],
@@ -159,10 +159,10 @@ describe("an open lesson", { timeout: HANG_MS }, () => {
     });
     await page.locator("[data-act=run]").click();
     await phase(page, "answered", 1);
-    assert.deepEqual(await page.evaluate(() => [...window.captions]), ["b crashes.", "a crashes.", "A client asks c to read the key.", ""]);
+    assert.deepEqual(await page.evaluate(() => [...window.captions]), ["b crashes.", "a crashes.", "A client asks d to read the key.", ""]);
     await page.getByRole("button", { name: "All controls" }).click();
-    await page.getByText("and send a get via c.").waitFor();
-    await page.locator("button.node").nth(3).click();
+    await page.getByText("and send a get via d.").waitFor();
+    await page.locator("button.node").nth(2).click();
     await page.locator("[data-fault=crash]").click();
     const { nowUs } = await sceneOf(page);
     await shows(page, (us) => window.kvorum.scene.nowUs > us + 5_000_000, nowUs);

@@ -115,7 +115,6 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
     await shows(page, () => window.kvorum.scene.keyPicture?.key === "city:0" && window.kvorum.scene.keyPicture.copies.length === 3);
     assert((await sceneOf(page)).keyPicture.copies.every((copy) => copy.isCurrent));
     assert.match(await page.locator("[data-value]").innerText(), /database 0: Seoul\s+does not expire/);
-    await page.locator("code", { hasText: /^redis-cli -p \d+ get city:0$/ }).waitFor();
     await page.locator(HEALTHY).first().waitFor();
     await act(page, "selectNode", scene.picture.nodes.findIndex((node) => node.name === "n3"));
     await shows(page, () => window.kvorum.scene.nodePicture?.name === "n3");
@@ -262,7 +261,7 @@ describe("a node whose disk is full", { timeout: HANG_MS }, () => {
       await writing;
     }
     const { message, next_step } = (await node.status()).problems.find(({ code }) => code === "disk-full");
-    await page.locator("[data-problem=disk-full]", { hasText: message }).filter({ hasText: next_step }).waitFor();
+    await page.locator("[data-problem=disk-full]", { hasText: message }).filter({ hasText: next_step.replaceAll("`", "") }).waitFor();
     assert.deepEqual(await violations(page), []);
     await close();
   });

@@ -51,7 +51,7 @@ async function appears(page, code) {
   await until(`the node reports ${code}`, problemOf);
   const since = Date.now();
   // Figures within the words may change.
-  const bare = (text) => text.replace(/[\d.,]+/g, "");
+  const bare = (text) => text.replace(/[\d.,`]+/g, "");
   await until(`the page shows ${code}`, async () => {
     const [problem, shown] = [await problemOf(), await page.locator(`[data-problem=${code}]`).allTextContents()];
     return problem !== undefined && shown.some((text) => [problem.message, problem.next_step].every((words) => bare(text).includes(bare(words))));

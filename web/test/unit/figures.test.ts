@@ -30,11 +30,11 @@ describe("a lesson", () => {
   it("ends its demonstration at a poke, shows the consequence, and then rests without a result", async () => {
     const { scene, act } = await lesson("hint");
     act({ kind: "run" });
-    act({ kind: "poke", fault: { kind: "crash", node: 3 } });
-    await until(() => expect([scene.picture?.nodes[3]?.state, scene.isPlaying]).toEqual(["down", false]));
+    act({ kind: "poke", fault: { kind: "crash", node: 2 } });
+    await until(() => expect([scene.picture?.nodes[2]?.state, scene.isPlaying]).toEqual(["down", false]));
     expect([scene.lesson?.phase, scene.lesson?.result, scene.requests]).toEqual(["poked", null, []]);
     act({ kind: "send", verb: "put", through: 0 });
-    await until(() => expect(scene.keyPicture?.copies.map(({ hintFor }) => hintFor)).toContain(3));
+    await until(() => expect(scene.keyPicture?.copies.map(({ hintFor }) => hintFor)).toContain(2));
   });
 
   it("can be poked after the checkers have ended its run", async () => {

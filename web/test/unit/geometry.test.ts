@@ -4,7 +4,7 @@ import { boxOf, discsOf, placeLabels, spotsOf } from "../../src/view/geometry/la
 import { layFrames, type Span } from "../../src/view/geometry/frames.ts";
 import { layLane, type LaneMark } from "../../src/view/geometry/lane.ts";
 import { matrixRoom, meets, nodePoints, stageLayout } from "../../src/view/geometry/stage.ts";
-import { routeRequests, stopRole, walkLayout, walkOf } from "../../src/view/geometry/walk.ts";
+import { stopRole, walkLayout, walkOf } from "../../src/view/geometry/walk.ts";
 
 const widthOf = (text: string): number => text.length * 6;
 const NAMES = "abcdefghij";
@@ -158,17 +158,10 @@ describe("the walk", () => {
     expect(walkOf({ key: keyAt(40, WALK), ...subject }).map((one) => stopRole(one, subject)).at(-1)).toBe("fallbackDown");
   });
 
-  it("leads no route to what holds nothing, and a dashed one to what is down", () => {
-    const layout = stageLayout({ width: 712, height: 664, nodeCount: 5, partitionCount: 64, compact: false, corners: CORNERS });
-    const key = keyAt(40, WALK);
-    const walk = walkLayout(layout, { key, partitionCount: 64, nodes: nodePoints(layout, 5), widthOf: () => 60, nameWidth, keptOff: [], ...of([3], [3]) });
-    expect(routeRequests(walk, key, 64, 5).map(({ node, role }) => [node, role]).sort()).toEqual([[0, "owner"], [2, "owner"], [3, "down"], [4, "owner"]]);
-  });
-
   for (const [width, height] of [[390, 352], [360, 267], [280, 300], [457, 290]] as const) {
     it(`names its key on no disc, wherever the key is, at ${String(width)} × ${String(height)}`, () => {
       const layout = stageLayout({ width, height, nodeCount: 5, partitionCount: 64, compact: true, corners: null });
-      const nodes = nodePoints(layout, 5);
+      const nodes = nodePoints(layout);
       const around = ({ x, y }: { x: number; y: number }, r: number): Parameters<typeof meets>[0] => ({ left: x - r, right: x + r, top: y - r, bottom: y + r });
       let named = 0;
       for (let partition = 0; partition < 64; partition += 1) {
@@ -194,7 +187,7 @@ describe("the name of the key", () => {
       const layout = stageLayout({ width, height, nodeCount: 5, partitionCount: 64, compact: false, corners: height > 470 ? CORNERS : null });
       for (let partition = 0; partition < 64; partition += 1) {
         const steps = [...[0, 1, 2].map((node, index) => step(partition, node, "owner", index + 1)), step((partition + 1) % 64, 1, "taken"), step((partition + 2) % 64, 3, "fallback")];
-        const { name, stops } = walkLayout(layout, { key: keyAt(partition, steps), partitionCount: 64, nodes: nodePoints(layout, 5), widthOf: () => 80, nameWidth, keptOff: [], isDown: () => false, isInUse: () => true });
+        const { name, stops } = walkLayout(layout, { key: keyAt(partition, steps), partitionCount: 64, nodes: nodePoints(layout), widthOf: () => 80, nameWidth, keptOff: [], isDown: () => false, isInUse: () => true });
         if (name === null) {
           continue;
         }
@@ -219,7 +212,7 @@ describe("the walk", () => {
           // All at one arc, and each at its own.
           for (const apart of [0, 1]) {
             const steps = Array.from({ length: replicas }, (_, index) => step((partition + apart * index) % 64, index, "owner", index + 1));
-            const { stops, taken } = walkLayout(layout, { key: keyAt(partition, steps), partitionCount: 64, nodes: nodePoints(layout, 5), widthOf: () => 60, nameWidth, keptOff: [], isDown: () => false, isInUse: () => true });
+            const { stops, taken } = walkLayout(layout, { key: keyAt(partition, steps), partitionCount: 64, nodes: nodePoints(layout), widthOf: () => 60, nameWidth, keptOff: [], isDown: () => false, isInUse: () => true });
             const discs = stops.map(({ point: { x, y } }) => ({ left: x - 7, right: x + 7, top: y - 7, bottom: y + 7 }));
             const room = matrixRoom(layout, 5, true);
             const said = { left: 24, top: 194, right: 24 + room.width, bottom: 194 + 17 * room.lines };
@@ -235,12 +228,10 @@ describe("the walk", () => {
 describe("many nodes", () => {
   for (const [width, height, compact] of [[712, 664, false], [624, 563, false], [390, 352, true], [280, 300, true]] as const) {
     for (const nodeCount of [1, 3, 5, 8, 9, 13, 20, 26, 50]) {
-      it(`${String(nodeCount)} stand apart on a stage of ${String(width)} × ${String(height)}, and leave room for routes`, () => {
+      it(`${String(nodeCount)} stand apart on a stage of ${String(width)} × ${String(height)}, and keep off the dial`, () => {
         const layout = stageLayout({ width, height, nodeCount, partitionCount: 64, compact, corners: compact ? null : { ...CORNERS, hasMatrix: false } });
         expect(layout.nodeSpace).toBeGreaterThan(2 * layout.nodeRadius + 1.5);
-        const inner = layout.lanes.at(-1) ?? 0;
-        expect(inner).toBeGreaterThan(layout.nodeRing + layout.nodeRadius);
-        expect(layout.lanes[0]).toBeLessThanOrEqual(layout.radius - layout.band);
+        expect(layout.nodeRing + layout.nodeRadius).toBeLessThan(layout.radius - layout.band);
       });
     }
   }
@@ -248,7 +239,7 @@ describe("many nodes", () => {
   it("have words that lie on no other words and on no other disc", () => {
     for (const nodeCount of [5, 6, 7, 8, 10, 12, 20, 50]) {
       const layout = stageLayout({ width: 624, height: 563, nodeCount, partitionCount: 64, compact: false, corners: { ...CORNERS, hasMatrix: false } });
-      const points = nodePoints(layout, nodeCount);
+      const points = nodePoints(layout);
       const discs = discsOf(layout, points);
       const widths = [120, 70];
       const placed = placeLabels(layout, points.map((point, node) => ({ node, widths, spots: spotsOf(layout, point, node, nodeCount, 2, false) })), discs);

@@ -1,9 +1,7 @@
-import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import type { Status } from "../../src/engine/pictures.ts";
 import { healthOf } from "../../src/model/health.ts";
 import { RequestRate } from "../../src/model/request-rate.ts";
-import { readCommand } from "../../src/view/live/command.ts";
 import { cluster } from "./pictures.ts";
 
 const problem = (code: string, severity: string) => ({ code, severity, message: "", next_step: "" });
@@ -44,18 +42,5 @@ describe("the rate of requests", () => {
     expect(rate.perSecond()).toEqual({ asked: 0, failed: 0 });
     add(1, 3, 3);
     expect(rate.perSecond()).toBeNull();
-  });
-});
-
-describe("the command to copy", () => {
-  it("gives a shell the very key, user and host", () => {
-    const key = "price:$HOME `id` it's \"a\" \\ * !";
-    const command = readCommand({ listen: "[::1]:7379", isTls: true, user: "a b" }, key);
-    const words = execFileSync("sh", ["-c", `printf '%s\\n' ${command}`], { encoding: "utf8" }).trimEnd().split("\n");
-    expect(words).toEqual(["redis-cli", "-h", "::1", "-p", "7379", "--tls", "--cacert", "ca.crt", "--user", "a b", "--askpass", "get", key]);
-  });
-
-  it("is short for a plain cluster on this machine", () => {
-    expect(readCommand({ listen: "127.0.0.1:7389", isTls: false, user: null }, "cart:42")).toBe("redis-cli -p 7389 get cart:42");
   });
 });

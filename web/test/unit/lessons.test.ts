@@ -7,7 +7,7 @@ import { fill, holesIn } from "../../src/messages/holes.ts";
 import type { App } from "../../src/model/app.svelte.ts";
 import { LESSON_NAMES, type LessonName } from "../../src/model/lesson-names.ts";
 import { jobsOf } from "../../src/model/lessons/jobs.ts";
-import { A, C, D } from "../../src/model/lessons/step.ts";
+import { A, C, E } from "../../src/model/lessons/step.ts";
 import { essayTexts, unexplained } from "../terms.mjs";
 import { PATIENCE_MS, realPage, until } from "./real-page.ts";
 
@@ -85,7 +85,7 @@ describe("the queue", () => {
     await act({ kind: "poke", fault: { kind: "crash", node: A } });
     await act({ kind: "send", verb: "put", through: C });
     expect(scene.calls.at(-1)?.outcome).toBe("notDone");
-    await act({ kind: "poke", fault: { kind: "restart", node: D } });
+    await act({ kind: "poke", fault: { kind: "restart", node: E } });
     await act({ kind: "send", verb: "get", through: C });
     expect(jobsOf(scene.calls)).toEqual({ waiting: ["job3"], working: [], done: ["job1", "job2"] });
   }, PATIENCE_MS);

@@ -57,7 +57,7 @@ describe("indented JSON", () => {
 describe("the address of a key", () => {
   it("comes back from a URL as it was", () => {
     for (const key of [null, "", "..", "a&key=b#%41+ 서", "\ufeffa", ...ANY_BYTES.map((hex) => ({ hex }))]) {
-      const address = { database: 3, query: "a&[", isLiteral: true, key };
+      const address = { database: 3, query: "a&[", isLiteral: true, type: "list", key };
       expect(addressOf(new URL(hashOf(address), "http://page/").hash)).toEqual(address);
     }
   });

@@ -1,19 +1,9 @@
 import { describe, expect, it } from "vitest";
 import { captionsOf } from "../../src/model/lessons/captions.ts";
 import { crash, put, wait } from "../../src/model/lessons/step.ts";
-import { hashOf, smallFilter, tokenRing } from "../../src/model/lessons/textbook.ts";
+import { smallFilter } from "../../src/model/lessons/filter.ts";
 
 const KEYS = Array.from({ length: 500 }, (_, at) => `key:${String(at)}`);
-
-describe("the textbook's ring", () => {
-  it("gives each key to the token whose arc it lies in, also across the top", () => {
-    for (const key of KEYS) {
-      const { tokens, walk } = tokenRing(5, 2, key);
-      const holders = tokens.filter(({ from, at }) => [hashOf(key), hashOf(key) - 1].some((place) => from < place && place <= at));
-      expect(holders.map(({ node }) => node)).toEqual([walk[0]]);
-    }
-  });
-});
 
 describe("the small Bloom filter", () => {
   it("never rules out a key that it holds", () => {
