@@ -777,7 +777,7 @@ at 6s heal
     fn a_script_reads_back_as_it_was_printed() {
         let script = Script::parse(ALL).unwrap();
         assert_eq!(script.to_string(), ALL);
-        assert_eq!(script.lines.len(), 43);
+        assert_eq!(script.lines.len(), 44);
         assert_eq!(script.end(), Micros::from_secs(6));
     }
 
