@@ -70,14 +70,10 @@ impl DiskHealth {
 
     #[inline]
     pub fn hangs(&self, now: Micros) -> bool {
-        let limit = |queue: &Queue| {
-            SILENT_AFTER + Micros(4 * queue.recent.iter().max().map_or(0, |slowest| slowest.0))
-        };
         self.queues.iter().any(|queue| {
-            let since = queue.since.max(self.excused_until);
-            queue.count > 0
-                && since + SILENT_AFTER < now
-                && since + limit(queue).min(DISK_HUNG_AFTER_MAX) < now
+            let waited = now.since(queue.since.max(self.excused_until));
+            let limit = || SILENT_AFTER + Micros(4 * queue.recent.iter().max().map_or(0, |it| it.0));
+            queue.count > 0 && waited > SILENT_AFTER && waited > limit().min(DISK_HUNG_AFTER_MAX)
         })
     }
 }
