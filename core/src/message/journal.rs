@@ -13,7 +13,7 @@ pub use history::{History, Trust};
 pub use step::{Step, StepId, StepParts, Summary};
 
 use super::{Ballot, OpId, RefusedWhy};
-use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId};
+use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId};
 use crate::value::{Kind, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
@@ -101,8 +101,8 @@ pub enum Message {
     HeartbeatAck { missing: Vec<Awaited>, busy_ms: u32 },
     /// Part of a large message of `total` bytes. The operation names that message.
     Chunk { offset: u32, total: u32, bytes: Bytes },
-    /// To [`Message::Chunk`]: it has all bytes before this offset.
-    ChunkAck { through: u32 },
+    /// To [`Message::Chunk`]: it has all bytes before this offset, at that time of its monotonic clock.
+    ChunkAck { through: u32, at: Micros },
 
     /// To an owner: tell me for a while when the key of this hash changes and is of that type.
     Watch { hash: u64, kind: Kind },

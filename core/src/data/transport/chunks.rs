@@ -58,7 +58,7 @@ struct Transfer {
     sent: usize,
     /// The offset of the last acknowledgement. It goes back if the peer has restarted.
     acked: usize,
-    /// The offsets of the last flight, and when its first chunk was acknowledged.
+    /// The offsets of the last flight, and when its first chunk has arrived, by the peer's clock.
     flight: Range<usize>,
     first_ack_at: Option<Micros>,
     /// A heartbeat without an answer, and how many bytes were sent before it.
@@ -162,16 +162,16 @@ impl Outgoing {
         }
     }
 
-    /// Notes that the peer has all bytes before an offset. Returns whether that is about the present
-    /// transfer.
-    pub fn on_ack(&mut self, now: Micros, name: OpId, through: usize) -> bool {
+    /// Notes that the peer had all bytes before an offset `at` that time of its clock. Returns whether that is
+    /// about the present transfer.
+    pub fn on_ack(&mut self, now: Micros, name: OpId, through: usize, at: Micros) -> bool {
         let Some(transfer) = self.transfer.as_mut().filter(|it| it.name == name) else { return false };
         (transfer.acked, transfer.sent) = (through, transfer.sent.max(through));
         if through > transfer.flight.start && !transfer.flight.is_empty() {
-            let first_ack_at = *transfer.first_ack_at.get_or_insert(now);
+            let first_ack_at = *transfer.first_ack_at.get_or_insert(at);
             if through >= transfer.flight.end {
                 let bytes = core::mem::take(&mut transfer.flight).len();
-                self.window.on_flight(now, bytes, now.since(first_ack_at));
+                self.window.on_flight(now, bytes, at.since(first_ack_at));
             }
         }
         true

@@ -359,8 +359,8 @@ impl Transport {
             Message::Chunk { .. } => {
                 self.on_chunk(from, partition, packet).map(|whole| *packet = whole).is_some()
             }
-            Message::ChunkAck { through } => {
-                self.on_chunk_ack(self.lane(from, partition), packet.op, through as usize, ops);
+            Message::ChunkAck { through, at } => {
+                self.on_chunk_ack(self.lane(from, partition), packet.op, through as usize, at, ops);
                 false
             }
             Message::HeartbeatAck { .. } => {
@@ -388,13 +388,13 @@ impl Transport {
         self.note_large_work(through);
         self.tick_soon();
         let id = JournalId { partition, keyspace: packet.keyspace };
-        self.send_at_once(from, id, packet.op, Message::ChunkAck { through: through as u32 });
+        self.send_at_once(from, id, packet.op, Message::ChunkAck { through: through as u32, at: now });
         whole
     }
 
-    fn on_chunk_ack(&mut self, lane: Lane, name: OpId, through: usize, ops: &mut OpIds) {
+    fn on_chunk_ack(&mut self, lane: Lane, name: OpId, through: usize, at: Micros, ops: &mut OpIds) {
         let (now, link) = (self.now, self.link_mut(lane));
-        if link.outgoing.on_ack(now, name, through) {
+        if link.outgoing.on_ack(now, name, through, at) {
             // With the last chunk the peer has all of them to store.
             link.contact.excuse_until(now + time_to_store(through));
             self.send_chunks(lane, ops);

@@ -220,18 +220,19 @@ fn a_large_message_goes_in_a_window_of_chunks_and_only_its_own_journal_waits() {
     assert_eq!(a.send(JOURNAL, 10, notice()).len(), 1);
 }
 
-/// Returns the time that each flight of a large message takes on a link of that rate and round trip.
+/// Returns the time of each flight on a link of that rate and round trip. Its acknowledgements come in a bunch.
 fn flight_times_ms(bytes_per_ms: usize, trip_ms: u64) -> Vec<usize> {
     let ([mut a, mut b], mut times) = (ends(), Vec::new());
     let mut flight = a.send(JOURNAL, 7, large(1_000));
     while !flight.is_empty() {
         times.push(flight.iter().map(|(_, packet)| packet.weight()).sum::<usize>() / bytes_per_ms);
-        a.transport.advance(a.transport.now + Micros::from_millis(trip_ms));
+        b.transport.advance(b.transport.now + Micros::from_millis(trip_ms));
         for chunk in flight {
-            a.transport.advance(a.transport.now + Micros((1_000 * chunk.1.weight() / bytes_per_ms) as u64));
+            b.transport.advance(b.transport.now + Micros((1_000 * chunk.1.weight() / bytes_per_ms) as u64));
             b.receive(alloc::vec![chunk]);
-            a.receive(b.sent());
         }
+        a.transport.advance(b.transport.now);
+        a.receive(b.sent());
         flight = a.sent();
     }
     times

@@ -1,9 +1,9 @@
 //! How many bytes of a large message may be on their way to one peer. Votes and probes wait behind them, so
 //! the link has to pass them within [`FLIGHT_TIME`].
 //!
-//! Chunks go in *flights* of one window, one flight at a time. The time between the first and the last
-//! acknowledgement of a flight gives the rate of the link, however far or busy the peer is. A link may have
-//! become narrow since. So only a recent flight lets large chunks go, or a large message go whole.
+//! Chunks go in *flights* of one window, one flight at a time. The time between the first and the last arrival
+//! gives the rate of the link. The peer measures it, because acknowledgements bunch up in a queue. A link may
+//! have become narrow since. So only a recent flight lets large chunks go, or a large message go whole.
 //!
 //! Source: the packet trains of Dovrolis et al., "What do packet dispersion techniques measure?".
 
@@ -58,7 +58,7 @@ impl Window {
         *self = Window::new(self.chunk_bytes_max);
     }
 
-    /// Learns from a flight of so many bytes, whose acknowledgements were `spread` over that time.
+    /// Learns from a flight of so many bytes, whose arrivals were `spread` over that time.
     pub fn on_flight(&mut self, now: Micros, bytes: usize, spread: Micros) {
         // The first chunk had arrived when that time began.
         let passed = bytes.saturating_sub(self.chunk_bytes(now)) as u64 * FLIGHT_TIME.0 / spread.0.max(1);

@@ -4,7 +4,7 @@ use super::{
     Awaited, Decline, FeedHead, Head, HeadQuery, History, JournalPacket, KeyRange, Message, Page, Request,
     Step, StepChanges, StepId, Summary, Votes,
 };
-use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
+use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, Micros, PartitionId, Reader, Writer};
 use crate::message::Ballot;
 use crate::message::data::{read_members, write_members};
 use crate::message::data::{read_refused, refused};
@@ -80,7 +80,7 @@ impl Message {
                 numbers(w, 28, &[*offset, *total].map(u64::from));
                 return Some(bytes);
             }
-            Message::ChunkAck { through } => numbers(w, 29, &[u64::from(*through)]),
+            Message::ChunkAck { through, at } => numbers(w, 29, &[u64::from(*through), at.0]),
             Message::Nudge { through } => numbers(w, 1, &[*through]),
             Message::Read(all) => {
                 match all.len() {
@@ -252,7 +252,7 @@ impl Message {
             26 => Message::Heartbeat(read_awaited(r)?),
             27 => Message::HeartbeatAck { busy_ms: r.varint_u32()?, missing: read_awaited(r)? },
             28 => Message::Chunk { offset: r.varint_u32()?, total: r.varint_u32()?, bytes: r.owned()? },
-            29 => Message::ChunkAck { through: r.varint_u32()? },
+            29 => Message::ChunkAck { through: r.varint_u32()?, at: Micros(r.varint()?) },
             1 => Message::Nudge { through: r.varint()? },
             2 => Message::Read(alloc::vec![Transaction::decode(r)?]),
             30 => Message::Read(read_transactions(r)?),

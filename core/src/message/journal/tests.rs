@@ -80,7 +80,7 @@ fn samples() -> Vec<DataMessage> {
         Message::Heartbeat(awaited.clone()),
         Message::HeartbeatAck { missing: awaited, busy_ms: 200 },
         Message::Chunk { offset: 2, total: 9, bytes: text("part") },
-        Message::ChunkAck { through: 6 },
+        Message::ChunkAck { through: 6, at: Micros(7) },
         Message::Nudge { through: 5 },
         Message::Read(vec![transaction()]),
         Message::Read(vec![transaction(); 2]),

@@ -292,6 +292,14 @@ mod tests {
         assert_eq!(run(options, script).violations, []);
     }
 
+    /// Two nodes send to the leader, so the acknowledgements of its own chunks wait in a queue and come together.
+    #[test]
+    fn acknowledgements_that_come_in_a_bunch_do_not_make_a_narrow_link_look_wide() {
+        let options = options(899_460_000_127);
+        let script = script(&options);
+        assert_eq!(run(options, script).violations, []);
+    }
+
     /// Requests that succeed only after healing must not count.
     #[test]
     fn a_run_whose_requests_take_too_long_makes_no_progress() {
