@@ -17,8 +17,8 @@ export function rowsOf<T extends { key: Word }>(keys: readonly T[], open: Readon
   let shared = 0;
   while (shared < first.length && names.every((name) => name[shared] === first[shared])) shared += 1;
   const groups = new Map<string, T[]>();
-  for (const found of keys) {
-    const name = nameOf(found);
+  for (const [index, found] of keys.entries()) {
+    const name = names[index] ?? "";
     const end = keys.length > FLAT_COUNT_MAX ? name.indexOf(":", shared) + 1 : 0;
     const prefix = end > 0 ? name.slice(0, end) : name;
     const group = groups.get(prefix) ?? [];

@@ -3,12 +3,13 @@
   import type { ClusterPicture } from "kvorum";
   import { movedByModulo, movedCopies, percentOf } from "../../../model/lessons/moved.ts";
   import { useView } from "../../context.ts";
+  import { arc, at } from "../../geometry/polar.ts";
   import { namesIn } from "../../names.ts";
   import { w } from "../text.svelte.ts";
   import Area from "./Area.svelte";
-  import { arc, pointAt } from "./shapes.ts";
 
   let { picture, before, withModulo }: { picture: ClusterPicture; before: ClusterPicture; withModulo: boolean } = $props();
+  const CENTRE = { x: 0, y: 0 };
   const { scene } = useView();
   const key = $derived(scene.keyPicture);
   const rings = $derived([
@@ -23,15 +24,16 @@
     {@const [outer, band] = [size / 2 - 0.8 * em, size * 0.15]}
     <div class="rings">
       {#each rings as { name, cells } (name)}
+        {@const step = 360 / cells.length}
         <div class="ring">
           <svg width={size} height={size} viewBox="{-size / 2} {-size / 2} {size} {size}" aria-hidden="true">
             {#each [false, true] as isMoved (isMoved)}
               {@const thickness = band / (cells[0]?.length ?? 1)}
-              {@const arcs = cells.flatMap((copies, at) => copies.map((one, track) => (one === isMoved ? arc((at + 0.08) / cells.length, (at + 0.92) / cells.length, outer - (track + 0.5) * thickness) : "")))}
+              {@const arcs = cells.flatMap((copies, index) => copies.map((one, track) => (one === isMoved ? arc(CENTRE, outer - (track + 0.5) * thickness, (index + 0.08) * step, (index + 0.92) * step) : "")))}
               <path class:moved={isMoved} d={arcs.join("")} stroke-width={thickness - 1} />
             {/each}
             {#if name === "ringMoved" && key !== null}
-              {@const { x, y } = pointAt((key.partition + 0.5) / cells.length, outer + 0.45 * em)}
+              {@const { x, y } = at(CENTRE, (key.partition + 0.5) * step, outer + 0.45 * em)}
               <circle cx={x} cy={y} r={0.3 * em} />
             {/if}
           </svg>
