@@ -157,7 +157,7 @@ async function overview(browser, shots) {
       if (hash === "") {
         await page.locator("[data-problem=member-down]").waitFor();
       } else {
-        await page.getByRole("combobox").selectOption("1");
+        await page.getByRole("combobox", { name: "Database" }).selectOption("1");
         await page.locator("[data-found]").getByRole("link", { name: "user:42" }).click();
       }
       await page.waitForTimeout(1_500);

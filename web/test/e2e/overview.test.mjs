@@ -74,7 +74,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await page.locator("[data-chart=requests]", { hasText: /peak: [1-9]/ }).waitFor();
     await page.locator("[data-chart=time] [data-axis=y]", { hasText: /^0≤ [\d.]+ ms/ }).waitFor();
     await page.locator("[data-slow]", { hasText: MARKUP }).waitFor();
-    await page.getByRole("link", { name: "Ring" }).click();
+    await page.getByRole("link", { name: "Cluster" }).click();
     await page.waitForFunction(() => window.kvorum?.scene.live?.status === "attached");
     await page.getByRole("link", { name: "Overview" }).click();
     await page.locator("[data-member=n1]").waitFor();
@@ -104,7 +104,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await key.getByRole("button", { name: "Next page" }).click();
     await key.locator("[data-value]", { hasText: /^\s*서{539}\s*$/ }).waitFor();
 
-    await page.getByRole("combobox").selectOption("1");
+    await page.getByRole("combobox", { name: "Database" }).selectOption("1");
     await page.getByRole("textbox").fill("user:*");
     await page.keyboard.press("Enter");
     await found.filter({ hasText: "1 key; the search is complete." }).getByRole("link", { name: "user:1" }).click();
@@ -125,7 +125,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     redis("-n", "1", "hset", "visit", "token", "abc", "name", "Ada");
     redis("-n", "1", "hexpire", "visit", "7200", "fields", "1", "token");
     const { page, close } = await visit("/overview.html#keys");
-    await page.getByRole("combobox").selectOption("1");
+    await page.getByRole("combobox", { name: "Database" }).selectOption("1");
     await page.getByRole("textbox").fill("orders");
     await page.keyboard.press("Enter");
     await page.locator("[data-groups]").waitFor();
