@@ -175,7 +175,7 @@ fn replace(old: &str, new: &str, ask: &AskOptions) -> Result<String, String> {
     let describe = |plan: &Plan| match (is_taken_back, plan.is_under_way) {
         (true, _) => format!("{old} stays"),
         (false, true) => format!("{new} is already set to replace {old}"),
-        (false, false) => format!("{new} takes the place of {old}: {}", moves(plan)),
+        (false, false) => format!("{new} takes the place of {old}: {}. {}", moves(plan), staying(plan)),
     };
     let plan = plan(&witnesses, &path, !ask.plan)?;
     let what = describe(&plan);
@@ -228,13 +228,16 @@ fn moves(plan: &Plan) -> String {
     format!("{} partitions get other owners, {} copies move", plan.partitions, plan.moved)
 }
 
+fn staying(plan: &Plan) -> String {
+    if plan.staying == 1 { "1 member stays".into() } else { format!("{} members stay", plan.staying) }
+}
+
 fn describe(name: &str, plan: &Plan) -> String {
     if plan.is_under_way {
         return format!("{name} is leaving already");
     }
-    let Plan { staying, copies, copies_wanted, copies_needed, at_risk, .. } = plan;
-    let members = if *staying == 1 { "1 member stays".into() } else { format!("{staying} members stay") };
-    let mut text = format!("{name} leaves: {}. {members}, with ", moves(plan));
+    let Plan { copies, copies_wanted, copies_needed, at_risk, .. } = plan;
+    let mut text = format!("{name} leaves: {}. {}, with ", moves(plan), staying(plan));
     text += &match copies < copies_wanted {
         true => format!("only {copies} of {copies_wanted} copies of each key"),
         false => format!("{copies} copies of each key"),

@@ -33,7 +33,12 @@ fn the_owners_stay_clockwise_through_a_join_a_replacement_and_a_restore() {
 
     // n2 has 52 copies. More move, because n5 stands elsewhere on the ring.
     let (is_done, said) = node_command(&cluster[0], &["replace", "n2", "n5", "--plan"]);
-    assert!(is_done && said.contains("64 partitions get other owners, 64 copies move"), "{said}");
+    assert!(
+        is_done && said.contains("64 partitions get other owners, 64 copies move. 4 members stay"),
+        "{said}"
+    );
+    let (_, said) = node_command(&cluster[0], &["replace", "n2", "n3", "--plan"]);
+    assert!(said.contains("3 members stay"), "a member as the successor makes the cluster smaller: {said}");
     let url = cluster[0].url();
     std::thread::scope(|scope| {
         scope.spawn(|| done(&["node", "replace", "n2", "n5", "--yes", "--admin", &url]));
