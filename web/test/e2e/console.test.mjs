@@ -86,10 +86,10 @@ describe("the simulated console", { timeout: HANG_MS }, () => {
     assert.deepEqual([...(await crowded(page)), ...(await violations(page))], []);
     await click("Console");
     assert.deepEqual([await reply("put cart:42 milk"), await reply("get cart:42")], ["OK", '"milk"']);
-    await type("LPUSH jobs a b");
-    await click("Run it in database 1");
-    await last.getByText("(integer) 2").waitFor();
-    assert.equal(await reply("LMOVE jobs working LEFT RIGHT"), '"b"');
+    await type("LPUSH jobs a b\nLMOVE jobs working LEFT RIGHT");
+    await last.filter({ hasText: "LMOVE" }).getByRole("button", { name: "Run it in database 1" }).click();
+    await last.getByText('"b"').waitFor();
+    assert.equal(await reply("LMOVE jobs working LEFT RIGHT"), '"a"');
     await click("All controls");
     await page.locator("[data-digest]").waitFor();
     await close();

@@ -34,7 +34,9 @@
   }
 
   function selectStrong(line: string): void {
-    model.run(isSimulated ? `SELECT 1\n${line}` : "SELECT 1");
+    // A paste is refused line by line, and all of those lines run again.
+    const refused = model.entries.slice(model.entries.findLastIndex(({ note }) => note !== "needsStrong") + 1);
+    model.run(["SELECT 1", ...(isSimulated ? refused.map(({ command }) => command?.line) : [])].join("\n"));
     if (!isSimulated) model.input = line;
   }
 
