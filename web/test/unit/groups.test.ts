@@ -16,6 +16,11 @@ describe("found keys", () => {
     expect(shown(["b:10", "b:9", { hex: "61ff" }])).toEqual(['{"hex":"61ff"}', '"b:9"', '"b:10"']);
   });
 
+  it("that are not text give their group its bytes, not the spelling of an address", () => {
+    const keys = [...many("a:"), { hex: "ff3a31" }, { hex: "ff3a32" }].map((key) => ({ key }));
+    expect(rowsOf(keys, new Set())).toMatchObject([{ word: { hex: "ff3a" } }, { word: "a:" }]);
+  });
+
   it("are folded behind what all of them share, and unfold one level at a time", () => {
     const keys = [...many("app:cache:a:"), ...many("app:cache:b:"), "app:cache:", "app:jobs:mail", "app:zone"];
     const rest = ['"app:jobs:mail"', '"app:zone"'];

@@ -1,11 +1,11 @@
 /** Sorts the keys that a search has found, and folds those that share a prefix up to a colon. */
-import { type Word, percentEncoded } from "../../engine/words.ts";
+import { type Word, percentDecoded, percentEncoded } from "../../engine/words.ts";
 
 /** So few keys are easier to read unfolded. */
 const FLAT_COUNT_MAX = 12;
 const ORDER = new Intl.Collator("en", { numeric: true });
 
-export type Row<T> = { depth: number; found: T } | { depth: number; prefix: string; count: number; isOpen: boolean };
+export type Row<T> = { depth: number; found: T } | { depth: number; prefix: string; word: Word; count: number; isOpen: boolean };
 
 /** Keys that are not text sort by their escaped bytes. */
 const nameOf = ({ key }: { key: Word }): string => (typeof key === "string" ? key : percentEncoded(key));
@@ -30,6 +30,7 @@ export function rowsOf<T extends { key: Word }>(keys: readonly T[], open: Readon
     .flatMap(([prefix, group]): Row<T>[] => {
       if (group.length === 1 || group.length === keys.length) return group.map((found) => ({ depth, found }));
       const isOpen = open.has(prefix);
-      return [{ depth, prefix, count: group.length, isOpen }, ...(isOpen ? rowsOf(group, open, depth + 1) : [])];
+      const word = group.some(({ key }) => typeof key === "string") ? prefix : percentDecoded(prefix);
+      return [{ depth, prefix, word, count: group.length, isOpen }, ...(isOpen ? rowsOf(group, open, depth + 1) : [])];
     });
 }

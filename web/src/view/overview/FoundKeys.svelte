@@ -29,10 +29,10 @@
         {#each rowsOf(found, open) as row, index (index)}
           {@const indent = `${String(row.depth * 16)}px`}
           {#if "prefix" in row}
-            {@const { prefix, count, isOpen } = row}
+            {@const { prefix, word, count, isOpen } = row}
             <tr>
               <td class="name" style:padding-left={indent}>
-                <button type="button" aria-expanded={isOpen} onclick={() => open.delete(prefix) || open.add(prefix)}><span aria-hidden="true">{isOpen ? "−" : "+"}</span> <Text word={prefix} /></button>
+                <button type="button" aria-expanded={isOpen} onclick={() => open.delete(prefix) || open.add(prefix)}><span aria-hidden="true">{isOpen ? "−" : "+"}</span> <Text {word} /></button>
               </td>
               <td class="m" colspan="3">{tn("keys.inGroup", count)}</td>
             </tr>
