@@ -59,7 +59,7 @@
 
 {#snippet counts()}
   {#if isOneRedis(scene)}
-    {#await import("../overview/Databases.svelte") then { default: Databases }}<Databases sizes={live?.report?.sizes ?? []} />{/await}
+    {#await import("../overview/Databases.svelte") then { default: Databases }}<section class="databases"><Databases sizes={live?.report?.sizes ?? []} /></section>{/await}
   {:else if live && scene.picture}
     <section>
       <h2>{t("live.keys")}</h2>
@@ -158,6 +158,15 @@
 <style>
   h1.hidden-text + :global(section) {
     margin-top: 0;
+  }
+  .databases :global(:is(th, td)) {
+    padding: 2px 8px 2px 0;
+    font-size: 12px;
+    text-align: left;
+    vertical-align: top;
+  }
+  .databases :global(.r) {
+    white-space: nowrap;
   }
   .count {
     padding-top: 10px;

@@ -53,7 +53,7 @@
   );
   const corners = $derived(!hasCorners ? null : scene.mode === "live" ? liveCorners(landed, tracks) : simulatedCorners(hasMatrix, names));
   const layout = $derived(
-    stageLayout({ width, height, nodeCount, partitionCount: hasDial ? partitions : 0, compact: isCompact, corners, replicas: scene.picture?.keyspace.n ?? 3, angles: tokenAngles(scene.picture) }),
+    stageLayout({ width, height, nodeCount, partitionCount: hasDial ? partitions : 0, compact: isCompact, corners, replicas: scene.picture?.keyspace.n ?? 3, angles: hasDial ? tokenAngles(scene.picture) : null }),
   );
   const points = $derived(nodePoints(layout));
   const numerals = $derived(isCompact || isBare || !hasDial ? [] : numeralSpots(layout, isTracked).map((spot, quarter) => ({ ...spot, text: number((quarter * SLOT_COUNT) / 4) })));
