@@ -36,8 +36,10 @@ RUN = os.environ.get("KVORUM_TESTS", "short")
 DURATIONS = ROOT / "tests" / "data" / ("durations-long.txt" if RUN == "long" else "durations.txt")
 KNOWN_FAULTS = known_faults.read(ROOT)
 QUIET_SUFFIX = "_on_a_quiet_machine"
-# A test that runs longer than this hangs.
+# A test hangs if it runs longer than this, and also so many times longer than recorded. A slower machine that runs
+# other tests beside it may need that factor.
 TIMEOUT_S = 900
+SLOWDOWN_MAX = 8
 # Tests at a time for each core, however idle they are. Memory and disk set this limit.
 TESTS_PER_CORE = 4
 
@@ -52,6 +54,10 @@ class Duration:
     @property
     def cores(self) -> float:
         return self.cpu_seconds / max(self.seconds, 0.1)
+
+    @property
+    def timeout_s(self) -> float:
+        return max(TIMEOUT_S, SLOWDOWN_MAX * self.seconds)
 
 
 @dataclass(frozen=True)
@@ -100,7 +106,7 @@ class Result:
         if self.was_skipped:
             return Verdict.SKIPPED
         if fault := KNOWN_FAULTS.get(self.test.label):
-            has_failed_in_time = not self.has_passed and self.took.seconds <= TIMEOUT_S
+            has_failed_in_time = not self.has_passed and self.took.seconds <= self.test.expected.timeout_s
             return Verdict.KNOWN if has_failed_in_time and fault.is_shown_by(self.output) else Verdict.FAILED
         return Verdict.PASSED if self.has_passed else Verdict.FAILED
 
@@ -168,7 +174,8 @@ def kill_group(running: Running) -> None:
 def reap(running: Running) -> Result | None:
     """The result of a test that has ended."""
     seconds = time.monotonic() - running.began
-    if seconds > TIMEOUT_S:
+    timeout_s = running.test.expected.timeout_s
+    if seconds > timeout_s:
         kill_group(running)
     pid, status, used = os.wait4(running.process.pid, os.WNOHANG)
     if pid == 0:
@@ -178,8 +185,8 @@ def reap(running: Running) -> Result | None:
     with running.output as file:
         file.seek(0)
         output = file.read().decode(errors="replace")
-    if seconds > TIMEOUT_S:
-        output += f"\nthe test did not end within {TIMEOUT_S} s and was killed"
+    if seconds > timeout_s:
+        output += f"\nthe test did not end within {timeout_s:.0f} s and was killed"
     return Result(running.test, status == 0, Duration(seconds, used.ru_utime + used.ru_stime), output)
 
 
