@@ -133,8 +133,8 @@ fn each_alert_fires_for_its_failure_and_none_for_a_healthy_node() {
 
     let mut cases = vec![
         case(&healthy, None, &[]),
-        case(&one_down, None, &["KvorumMemberDown", "KvorumDeadDataStays"]),
-        case(&two_down, None, &["KvorumNoQuorum", "KvorumMemberDown", "KvorumDeadDataStays"]),
+        case(&one_down, None, &["KvorumMemberDown"]),
+        case(&two_down, None, &["KvorumNoQuorum", "KvorumMemberDown"]),
     ];
     let mut tested = BTreeSet::new();
     for (code, severity, alert) in PROBLEMS {

@@ -101,7 +101,7 @@ fn a_dead_node_is_removed_and_brings_nothing_back() {
         assert_eq!(client.ask(&["DEL", &format!("k{number}")]).unwrap(), Reply::Integer(1));
     }
     let status = || said(&kvorum(&["status", "--admin", &cluster[0].url()]));
-    assert!(status().contains("until n4 is back or removed"), "{}", status());
+    assert!(status().contains("`kvorum node remove n4`"), "{}", status());
     for (args, why) in [
         (&["drain", "n4", "--yes"][..], "n4 does not answer"),
         (&["drain", "n3", "--yes"], "n4 is down"),
@@ -117,7 +117,7 @@ fn a_dead_node_is_removed_and_brings_nothing_back() {
     }
     let removed = node(&cluster, &["remove", "n4", "--yes"]);
     assert!(removed.status.success() && said(&removed).contains("is removed"), "{}", said(&removed));
-    assert!(!status().contains("is back"), "{}", status());
+    assert!(!status().contains("remove n4"), "{}", status());
     let seed = cluster[0].peer.to_string();
     let refused = cluster[3].refused(&["--join", &seed]);
     assert!(complaint(&refused).contains("to take part again"), "{}", complaint(&refused));
