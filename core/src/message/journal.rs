@@ -101,8 +101,9 @@ pub enum Message {
     HeartbeatAck { missing: Vec<Awaited>, busy_ms: u32 },
     /// Part of a large message of `total` bytes. The operation names that message.
     Chunk { offset: u32, total: u32, bytes: Bytes },
-    /// To [`Message::Chunk`]: it has all bytes before this offset, at that time of its monotonic clock.
-    ChunkAck { through: u32, at: Micros },
+    /// To [`Message::Chunk`]: it has all bytes before this offset. From protocol 6 on it tells the time of
+    /// its monotonic clock.
+    ChunkAck { through: u32, at: Option<Micros> },
 
     /// To an owner: tell me for a while when the key of this hash changes and is of that type.
     Watch { hash: u64, kind: Kind },

@@ -80,7 +80,8 @@ impl Message {
                 numbers(w, 28, &[*offset, *total].map(u64::from));
                 return Some(bytes);
             }
-            Message::ChunkAck { through, at } => numbers(w, 29, &[u64::from(*through), at.0]),
+            Message::ChunkAck { through, at: None } => numbers(w, 29, &[u64::from(*through)]),
+            Message::ChunkAck { through, at: Some(at) } => numbers(w, 32, &[u64::from(*through), at.0]),
             Message::Nudge { through } => numbers(w, 1, &[*through]),
             Message::Read(all) => {
                 match all.len() {
@@ -252,7 +253,8 @@ impl Message {
             26 => Message::Heartbeat(read_awaited(r)?),
             27 => Message::HeartbeatAck { busy_ms: r.varint_u32()?, missing: read_awaited(r)? },
             28 => Message::Chunk { offset: r.varint_u32()?, total: r.varint_u32()?, bytes: r.owned()? },
-            29 => Message::ChunkAck { through: r.varint_u32()?, at: Micros(r.varint()?) },
+            29 => Message::ChunkAck { through: r.varint_u32()?, at: None },
+            32 => Message::ChunkAck { through: r.varint_u32()?, at: Some(Micros(r.varint()?)) },
             1 => Message::Nudge { through: r.varint()? },
             2 => Message::Read(alloc::vec![Transaction::decode(r)?]),
             30 => Message::Read(read_transactions(r)?),
