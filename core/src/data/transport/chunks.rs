@@ -60,7 +60,7 @@ struct Transfer {
     acked: usize,
     /// The offsets of the last flight, and when its first chunk has arrived, by the peer's clock.
     flight: Range<usize>,
-    first_ack_at: Option<Micros>,
+    first_arrival: Option<Micros>,
     /// A heartbeat without an answer, and how many bytes were sent before it.
     heartbeat: Option<(OpId, usize)>,
 }
@@ -132,13 +132,13 @@ impl Outgoing {
             return None;
         };
         if self.transfer.is_some() || self.window.splits(now, *weight) {
-            let Transfer { name, parts: [head, tail], sent, acked, flight, first_ack_at, .. } = self
+            let Transfer { name, parts: [head, tail], sent, acked, flight, first_arrival, .. } = self
                 .transfer
                 .get_or_insert_with(|| Transfer { name, parts: packet.to_parts(), ..Transfer::default() });
             let (offset, total) = (*sent, head.len() + tail.len());
             if *acked < total {
                 if *acked >= flight.end {
-                    (*flight, *first_ack_at) =
+                    (*flight, *first_arrival) =
                         (offset..total.min(offset + self.window.flight_bytes(now)), None);
                 }
                 if offset >= flight.end {
@@ -168,10 +168,10 @@ impl Outgoing {
         let Some(transfer) = self.transfer.as_mut().filter(|it| it.name == name) else { return false };
         (transfer.acked, transfer.sent) = (through, transfer.sent.max(through));
         if through > transfer.flight.start && !transfer.flight.is_empty() {
-            let first_ack_at = *transfer.first_ack_at.get_or_insert(at);
+            let first_arrival = *transfer.first_arrival.get_or_insert(at);
             if through >= transfer.flight.end {
                 let bytes = core::mem::take(&mut transfer.flight).len();
-                self.window.on_flight(now, bytes, at.since(first_ack_at));
+                self.window.on_flight(now, bytes, at.since(first_arrival));
             }
         }
         true
