@@ -31,6 +31,7 @@ fn one_dead_member_of_three_names_node_remove() {
     assert_eq!(codes(&view), [Code::MemberDown]);
     let later = problems(NOW, Some(&view), &Facts { uncollected_seconds: 601, ..Facts::default() });
     assert_eq!(later.iter().map(|it| it.code).collect::<Vec<_>>(), [Code::MemberDown, Code::RemovalHeldUp]);
+    assert!(later[1].message.ends_with("until n2 is back or removed"));
     assert!(later.iter().all(|problem| problem.next_step.contains("`kvorum node remove n2`")));
 }
 
