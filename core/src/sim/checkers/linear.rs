@@ -176,13 +176,20 @@ pub fn order_of(calls: &[Call]) -> Order {
         if order.len() >= longest {
             (longest, stuck) = (order.len(), index);
         }
-        let Some((last, before)) = order.pop() else { return Order::None(stuck) };
-        let (index, _) = events.of[last];
-        events.put_back(events.end_of[index]);
-        events.put_back(last);
-        chosen ^= names[index];
-        (held, is_placed[index]) = (before, false);
-        event = events.next[last];
+        loop {
+            let Some((last, before)) = order.pop() else { return Order::None(stuck) };
+            let (index, _) = events.of[last];
+            events.put_back(events.end_of[index]);
+            events.put_back(last);
+            chosen ^= names[index];
+            (held, is_placed[index]) = (before, false);
+            event = events.next[last];
+            // A read that fits changes nothing, so a later place for it is no better. Trying those would
+            // double the search for each of many concurrent reads.
+            if calls[index].act != Act::Read {
+                break;
+            }
+        }
     }
     Order::Unknown
 }
@@ -287,6 +294,16 @@ mod tests {
         assert!(matches!(order_of(&calls), Order::None(_)));
         calls.push(unheard(0, Act::Delete));
         assert_eq!(order_of(&calls), Order::Found);
+    }
+
+    #[test]
+    fn many_concurrent_reads_do_not_make_the_search_give_up() {
+        let mut calls = alloc::vec![unheard(0, Act::Add(1))];
+        calls.extend([call(1, 9, Act::Read, Some(1)); 40]);
+        calls.extend([call(2, 3, Act::Add(1), Some(1))]);
+        assert_eq!(order_of(&calls), Order::Found);
+        calls.push(call(10, 11, Act::Read, None));
+        assert!(matches!(order_of(&calls), Order::None(_)));
     }
 
     /// Tries every order.
