@@ -54,3 +54,19 @@ fn change_limits(options: &Options, script: &mut Script) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::run;
+
+    /// One of two owners is removed, and the moves wait for a slow copy. Clients go on until the feed is due.
+    #[test]
+    fn the_feed_is_live_again_once_a_lost_owner_is_replaced() {
+        let options = options(899_465_000_118);
+        let mut script = script(&options);
+        let end = script.lines.last_mut().expect("the script ends the load");
+        end.at = end.at + Micros::from_secs(20);
+        assert_eq!(run(options, script).violations, []);
+    }
+}

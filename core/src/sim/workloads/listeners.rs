@@ -1,13 +1,15 @@
 //! Clients that follow changes at every node, as subscribers and tracking clients do, and a client that writes for them.
 //!
 //! `checkers/notified.rs` judges what they are told. Some time after healing, the feed of each member has to be live (C12).
+//! A partition that has lost one of two owners has no majority until it has moved, so that time counts from then.
 
 use super::Workload;
 use super::context::Context;
-use crate::base::{KeyspaceId, Micros, Random, ShardIndex, VecSet};
+use crate::base::{KeyspaceId, Micros, PartitionId, Random, ShardIndex, VecSet};
 use crate::data::{Feed, Op, Reply};
 use crate::node::Input;
-use crate::ring::Mode;
+use crate::quorum::Electorate;
+use crate::ring::{ClusterView, Mode};
 use crate::sim::checkers::{Check, Notified, Writes};
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
@@ -27,6 +29,8 @@ pub(crate) struct Listeners {
     writes: Writes,
     /// By host.
     all: Vec<Listener>,
+    /// When a partition was last seen with so many lost owners that the others are no majority.
+    lacked_owners_at: Micros,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -46,6 +50,7 @@ impl Listeners {
             random: Random::named(options.seed, "listeners"),
             writes: Writes::default(),
             all: alloc::vec![Listener::default(); usize::from(options.node_count())],
+            lacked_owners_at: Micros(0),
         })
     }
 }
@@ -64,6 +69,12 @@ fn transaction(write: usize) -> Op {
         ["n", &format!("told {write}")].map(|name| format!("{{f{}}}{name}", write % TAG_COUNT));
     let calls = [Call::of("incr", &[counter.as_bytes()]), Call::of("set", &[key.as_bytes(), b""])];
     Op::Run(Box::new(Transaction::of(calls.map(Command::from))))
+}
+
+/// Whether some partition has no majority even if all members answer.
+fn lacks_owners(view: &ClusterView) -> bool {
+    let partitions = (0..view.topology.partitions.len() as u16).map(PartitionId);
+    partitions.filter_map(|it| Electorate::of_journals(view, it)).any(|it| !it.is_decided(|_| true))
 }
 
 /// The write that has made a change, if it is one of the writer's.
@@ -93,7 +104,10 @@ impl Workload for Listeners {
         let write = self.writes.begin(cx.cluster.now);
         let (at, life) = (host.index, host.life);
         cx.submit(at, write as u32, KeyspaceId(0), transaction(write));
-        let is_due = cx.cluster.healed_at.is_some_and(|at| at + LIVE_AFTER <= now);
+        if cx.cluster.best_view().is_some_and(|(_, view)| lacks_owners(view)) {
+            self.lacked_owners_at = now;
+        }
+        let is_due = cx.cluster.healed_at.is_some_and(|at| at.max(self.lacked_owners_at) + LIVE_AFTER <= now);
         let judged = match &self.all[usize::from(at.0)].connect(life).notified {
             Some(_) if cx.cluster.is_loss_allowed => Ok(()),
             Some(notified) => notified.judge(&self.writes, cx.cluster.now),
