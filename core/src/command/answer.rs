@@ -5,7 +5,7 @@ use crate::base::{KeyspaceId, to_hex};
 use crate::command::reply::{Protocol, Replies, double_text};
 use crate::data::{Named, ReadReply, Refusal, Reply};
 use crate::ring::ClusterView;
-use crate::value::{Call, Item, Kind, Response, Watch};
+use crate::value::{Call, Item, Kind, OVERSIZED, Response, Watch};
 use crate::version::{Cell, Sibling, encode_context};
 use alloc::sync::Arc;
 use alloc::{
@@ -210,6 +210,9 @@ impl Answer {
         match (self, reply) {
             (Answer::Response, _) if let Some(response) = reply.response() => encode(response, out),
             (Answer::Read(call), Reply::Read(read)) => encode(&run_on(call, read, moment), out),
+            (Answer::Value, Reply::Read(read)) if read.kind == Kind::Chunked => {
+                encode(&Response::error(OVERSIZED), out)
+            }
             (Answer::Value, Reply::Read(_)) => {
                 out.error("WRONGTYPE", "Operation against a key holding the wrong kind of value")
             }

@@ -53,7 +53,7 @@ impl Kind {
     }
     /// The same in a record.
     #[inline]
-    pub(super) fn stored(number: u8) -> Option<Kind> {
+    pub fn stored(number: u8) -> Option<Kind> {
         Kind::of(number).or((number == Kind::Chunked as u8).then_some(Kind::Chunked))
     }
     /// The type that clients see.
@@ -61,6 +61,12 @@ impl Kind {
     pub fn for_clients(self) -> Kind {
         if self == Kind::Chunked { Kind::String } else { self }
     }
+
+    /// The type of a value that is exported or imported in parts. A string is chunked then.
+    pub fn in_parts(self) -> Kind {
+        if self == Kind::String { Kind::Chunked } else { self }
+    }
+
     /// The type in the record of a key.
     #[inline]
     pub fn of_record(record: &[u8]) -> Option<Kind> {

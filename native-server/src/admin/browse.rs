@@ -20,7 +20,7 @@ use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, from_hex, glob_matches, to_hex};
 use kvorum_core::data::{Op, PageEntry, ReadReply, Refusal, Reply};
 use kvorum_core::ring::ClusterView;
-use kvorum_core::value::{Kind, groups_cursor};
+use kvorum_core::value::{Call, Item, Kind, Transaction, groups_cursor};
 use serde_json::{Value, json};
 
 /// A page of names ends with so many, with so many bytes, or after so many calls like those of `SCAN`.
@@ -165,6 +165,10 @@ pub async fn key(
             let Some(offset) = number(&cursor) else { return bad("invalid cursor") };
             Ok(string(&read, offset, page_bytes, admin.now_ms()))
         }
+        Reply::Read(read) if read.kind == Kind::Chunked => {
+            let Some(offset) = number(&cursor) else { return bad("invalid cursor") };
+            oversized_string(&admin, keyspace, &key, offset, page_bytes, &mut room).await
+        }
         Reply::Read(read) => {
             let before = (read.kind == Kind::Stream && is_set(&uri, "reverse")).then_some(&cursor[..]);
             let page = match before {
@@ -241,6 +245,43 @@ fn string(read: &ReadReply, offset: usize, page_bytes: usize, now_ms: u64) -> Va
         "cursor": (part.len() < rest.len()).then(|| (offset + part.len()).to_string()),
         "elements": [OwnedWord(part.to_vec())],
     })
+}
+
+/// The same for a string that is too long to be read whole.
+async fn oversized_string(
+    admin: &Admin,
+    keyspace: KeyspaceId,
+    key: &[u8],
+    offset: u32,
+    page_bytes: usize,
+    room: &mut Room,
+) -> Result<Value, Refusal> {
+    let offset = offset as usize;
+    let [from, to] = [offset, offset + page_bytes].map(|at| at.to_string().into_bytes());
+    let calls = [
+        Call::of("getrange", &[key, &from, &to]),
+        Call::of("strlen", &[key]),
+        Call::of("pexpiretime", &[key]),
+    ];
+    let op = Op::Run(Box::new(Transaction::of(calls.map(Into::into))));
+    let responses = match read_one(admin, keyspace, op, room).await {
+        Reply::Ran(responses) => responses,
+        Reply::Refused(refusal) => return Err(refusal),
+        _ => Default::default(),
+    };
+    let items: Vec<Item<'_>> = responses.iter().flat_map(|response| response.items()).collect();
+    let [Item::Bulk(rest), Item::Integer(length), Item::Integer(ends_ms @ -1..)] = items[..] else {
+        return Err(Refusal::TryAgain("the key has changed its type"));
+    };
+    let part = &rest[..page_end(rest, page_bytes)];
+    Ok(json!({
+        "type": Kind::String.name(),
+        "length": length,
+        "expires_at_ms": u64::try_from(ends_ms).ok(),
+        "siblings": 1,
+        "cursor": (part.len() < rest.len()).then(|| (offset + part.len()).to_string()),
+        "elements": [OwnedWord(part.to_vec())],
+    }))
 }
 
 /// Not within a character, or two pages of a text would be none.

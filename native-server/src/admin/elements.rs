@@ -1,5 +1,6 @@
 //! Collections over HTTP: `/elements/{key}` returns one as [`Page`]s, and `/bulk` takes one as [`Part`]s. The core reads and writes them
-//! (`.page` and `.load` in `value/commands`). This file turns JSON into those calls, and their answers into JSON.
+//! (`.page` and `.load` in `value/commands`). This file turns JSON into those calls, and their answers into JSON. An oversized
+//! string travels in the same way.
 
 use super::budget::Room;
 use super::keyspaces::Within;
@@ -84,10 +85,15 @@ fn is_zero(number: &u64) -> bool {
 pub enum Found {
     /// No such key.
     Nothing,
-    /// A string.
+    /// A string that can be read whole.
     String,
-    /// A collection, with some of its elements.
+    /// A collection or an oversized string, with some of its elements.
     Collection(Page),
+}
+
+/// Names the type of a value that travels in parts, for a message.
+pub fn described(kind: Kind) -> &'static str {
+    if kind == Kind::Chunked { "string of over 16 MiB" } else { kind.name() }
 }
 
 /// The request for a page.
@@ -112,7 +118,7 @@ pub fn found_in(reply: Reply) -> Result<Found, Refusal> {
 
 fn page_of<'a>(items: &mut impl Iterator<Item = Item<'a>>) -> Option<Page> {
     let mut number = || if let Item::Integer(number) = items.next()? { Some(number as u64) } else { None };
-    let (kind, length, ends_ms) = (Kind::of(number()? as u8)?, number()?, number()?);
+    let (kind, length, ends_ms) = (Kind::stored(number()? as u8)?, number()?, number()?);
     let (Item::Bulk(last_id), Item::Array(count)) = (items.next()?, items.next()?) else { return None };
     let mut elements = Elements::default();
     let (mut groups, mut items) = (Elements::default(), items.peekable());

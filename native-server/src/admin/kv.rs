@@ -43,7 +43,8 @@ pub const VALUE_BODY_BYTES_MAX: usize = 17 << 20;
 pub struct Entry {
     /// Any bytes, also none: the empty key is a key like any other.
     pub key: Bytes,
-    /// Its type. That of a string is 0, so its entry is what versions without types have.
+    /// Its type. That of a string is 0, so its entry is what versions without types have. An oversized string is
+    /// [`Kind::Chunked`], and travels like a collection.
     pub kind: Kind,
     /// In a scan the winner, if there are concurrent values. Of a collection: the JSON of its first [`super::Page`] in a scan, and of
     /// a [`super::Part`] in a batch.
@@ -107,7 +108,7 @@ pub fn read_entries(bytes: &Bytes) -> Option<Vec<Entry>> {
         let expires_at_ms = u64::from_le_bytes(*rest.first_chunk::<8>()?);
         let sibling = key[3].saturating_sub(SIBLING_TYPE);
         let is_deletion = key[3] == DELETION_TYPE;
-        let kind = if sibling > 0 || is_deletion { Kind::String } else { Kind::of(key[3])? };
+        let kind = if sibling > 0 || is_deletion { Kind::String } else { Kind::stored(key[3])? };
         let (key, value) =
             (u32::from_le_bytes(*key) as usize & ENTRY_KEY_BYTES_MAX, u32::from_le_bytes(*value) as usize);
         let from = at + ENTRY_HEAD_BYTES;

@@ -1,7 +1,7 @@
 //! Reads of many keys over HTTP: `/scan`, `/lookup` and `/missing`. `kvorum export` and `kvorum import` use them.
 
 use super::budget::Room;
-use super::elements::{COUNT_DEFAULT, Found, found_in, page_op};
+use super::elements::{COUNT_DEFAULT, Found, described, found_in, page_op};
 use super::keyspaces::Within;
 use super::kv::{Entry, bad, read, read_entries, refused, write_entry};
 use super::login::permit_elements;
@@ -13,6 +13,7 @@ use axum::extract::{Query, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Op, PageEntry, Refusal, Reply};
 use kvorum_core::value::Kind;
 use serde::Deserialize;
@@ -65,17 +66,10 @@ pub async fn lookup(
     while done < entries.len() && body.len() < SCAN_BYTES_MAX {
         let as_string = |entry: &Entry| PageEntry { hash: 0, key: entry.key.clone(), kind: Kind::String };
         let mut keys: Vec<PageEntry> = entries[done..].iter().take(read_count).map(as_string).collect();
-        let reads = |keys: &[PageEntry]| keys.iter().map(read_of).collect::<Vec<_>>();
-        let mut replies = read(&admin, keyspace, &reads(&keys), &mut room, body.len()).await;
-        for (key, reply) in keys.iter_mut().zip(&replies) {
-            key.kind = if let Reply::Read(read) = reply { read.kind } else { Kind::String };
-            if let Err(refusal) = permit_elements(&login, key.kind, KeyUse::READ) {
-                return *refusal;
-            }
-        }
-        if keys.iter().any(|key| key.kind != Kind::String) {
-            replies.clear();
-            replies = read(&admin, keyspace, &reads(&keys), &mut room, body.len()).await;
+        let replies = read_keys(&admin, keyspace, &mut keys, &mut room, body.len()).await;
+        if let Err(refusal) = keys.iter().try_for_each(|key| permit_elements(&login, key.kind, KeyUse::READ))
+        {
+            return *refusal;
         }
         read_count = next_read_count(read_count, &replies);
         if let Err(refusal) = write_entries(&mut body, &keys, replies, admin.now_ms()) {
@@ -145,8 +139,11 @@ pub async fn scan(
                 next.iter().for_each(|entry| write_entry(&mut body, &entry.key, entry.kind, &[], 0));
                 continue;
             }
+            let mut next = next.to_vec();
+            let replies = read_keys(&admin, keyspace, &mut next, &mut room, body.len()).await;
             if let Some(entry) = next.iter().find(|entry| entry.kind != Kind::String && !query.types) {
-                let (key, kind) = (entry.key.escape_ascii(), entry.kind.name());
+                let key = entry.key.escape_ascii();
+                let kind = described(entry.kind);
                 let why = format!(
                     "key {key} holds a {kind}: scan with types=true, or export with the `kvorum` of the cluster's version"
                 );
@@ -157,10 +154,8 @@ pub async fn scan(
             {
                 return *refusal;
             }
-            let reads: Vec<Op> = next.iter().map(read_of).collect();
-            let replies = read(&admin, keyspace, &reads, &mut room, body.len()).await;
             read_count = next_read_count(read_count, &replies);
-            if let Err(refusal) = write_entries(&mut body, next, replies, admin.now_ms()) {
+            if let Err(refusal) = write_entries(&mut body, &next, replies, admin.now_ms()) {
                 return refused(&admin, &refusal);
             }
         }
@@ -176,6 +171,30 @@ async fn send_page(mut room: Room, body: Vec<u8>, cursor: u64) -> Response {
     let mut headers = HeaderMap::new();
     headers.insert(CURSOR_HEADER, HeaderValue::from(cursor));
     (headers, room.send(body.into())).into_response()
+}
+
+/// Reads the values of keys, or their first elements. A key that was taken for a string gets its true type.
+async fn read_keys(
+    admin: &Admin,
+    keyspace: KeyspaceId,
+    keys: &mut [PageEntry],
+    room: &mut Room,
+    held_bytes: usize,
+) -> Vec<Reply> {
+    let reads = |keys: &[PageEntry]| keys.iter().map(read_of).collect::<Vec<_>>();
+    let (replies, mut is_done) = (read(admin, keyspace, &reads(keys), room, held_bytes).await, true);
+    for (key, reply) in keys.iter_mut().zip(&replies) {
+        if let Reply::Read(read) = reply
+            && read.kind != Kind::String
+        {
+            (key.kind, is_done) = (read.kind, false);
+        }
+    }
+    if is_done {
+        return replies;
+    }
+    drop(replies);
+    read(admin, keyspace, &reads(keys), room, held_bytes).await
 }
 
 /// The request for the value of a key, or for its first elements.

@@ -5,7 +5,9 @@ use crate::admin::{self, Found, Part, found_in, page_op};
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, Reader, from_hex};
 use kvorum_core::data::{BackedUp, Reply, read_cell};
-use kvorum_core::value::{Call, Draft, Held, Kind, Response, Time, Totals, element_in, hash_of, key_record};
+use kvorum_core::value::{
+    Call, Draft, Held, Kind, Response, Time, Totals, element_in, hash_of, is_oversized, key_record,
+};
 use std::collections::{BTreeMap, HashMap};
 
 /// Elements of a part.
@@ -19,7 +21,7 @@ struct Collection {
     record_count: u64,
     /// Its elements so far.
     offset: u64,
-    /// Of a chunked string, which is written when all have come.
+    /// Of a chunked string that is not oversized. It is written when all have come.
     chunks: BTreeMap<Bytes, Bytes>,
 }
 
@@ -104,7 +106,7 @@ impl Collection {
         }
         let lasting = self.held.unexpired();
         records.insert(key_record(hash_of(&self.key), &self.key), lasting.to_record());
-        if self.held.kind == Kind::Chunked {
+        if self.held.kind == Kind::Chunked && !self.held.shape().is_some_and(|it| is_oversized(it.length)) {
             self.chunks.extend(records);
             return (self.record_count == 0).then(|| self.string()).into_iter().collect();
         }

@@ -4,7 +4,7 @@
 use super::client::{Answer, Client, patiently};
 use super::status::Status;
 use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, complain};
-use crate::admin::{Entry, Page, Part, read_entries};
+use crate::admin::{Entry, Page, Part, described, read_entries};
 use crate::backup::PacedFile;
 use bytes::Bytes;
 use clap::Args;
@@ -38,7 +38,7 @@ the value expires. Bytes that are not UTF-8 text appear as \"key_hex\" and \"val
 value and expires_at_ms, and cannot hold such bytes. `kvorum import FILE --exported` restores the keys.
 
 A hash, list, set, sorted set or stream has \"type\" and \"elements\" in place of \"value\", and takes several objects if it
-is large. A .csv file cannot hold one: the export fails.
+is large. So has a string of over 16 MiB. A .csv file cannot hold one: the export fails.
 
 If a key has concurrent values, only the newest is written.
 
@@ -151,6 +151,7 @@ struct Line<'a> {
 fn write_collection(client: &Client, target: &mut Target, entry: &Entry) -> Result<(), String> {
     let (key, kind) = (String::from_utf8_lossy(&entry.key), entry.kind.name());
     let Target::Lines(out) = target else {
+        let kind = described(entry.kind);
         return Err(format!("key {key} holds a {kind}, which a .csv file cannot hold; export to .jsonl"));
     };
     let mut page: Page = serde_json::from_slice(&entry.value)

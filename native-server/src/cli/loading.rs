@@ -147,6 +147,8 @@ pub fn quoted(key: &[u8]) -> String {
 pub struct Loader {
     /// Keys that the cluster has refused. The caller adds those that it cannot read.
     pub findings: Findings,
+    /// The strings that the caller has found too long to be read whole, so that it warns of each once.
+    pub oversized: HashSet<Bytes>,
     lanes: Lanes,
 }
 
@@ -159,6 +161,7 @@ impl Loader {
     ) -> Loader {
         Loader {
             findings: Findings::default(),
+            oversized: HashSet::new(),
             lanes: Lanes::open(scope, || Client::of_keys(at), is_lost, true),
         }
     }

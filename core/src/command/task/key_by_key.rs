@@ -5,7 +5,7 @@ use crate::base::BTreeSet;
 use crate::command::answer::{Moment, run_on};
 use crate::command::reply::Replies;
 use crate::data::{KEY_BYTES_MAX, Op, Refusal, Reply, VALUE_BYTES_MAX, check_call_sizes};
-use crate::value::{Available, Call, Kind, Response, Split};
+use crate::value::{Available, Call, Kind, OVERSIZED, Response, Split};
 use crate::version::Sibling;
 use alloc::sync::Arc;
 use alloc::{vec, vec::Vec};
@@ -75,6 +75,9 @@ impl KeyByKey {
     pub(super) fn on_reply(&mut self, number: u32, reply: &Reply, moment: Moment) -> Result<(), Refusal> {
         let count_in = |response: &Response| if let Response::Integer(count) = response { *count } else { 0 };
         match reply {
+            Reply::Read(read) if self.keeps_values() && read.kind == Kind::Chunked => {
+                return Err(Refusal::Invalid(OVERSIZED.trim_start_matches("ERR not done: ")));
+            }
             Reply::Read(read) if self.keeps_values() => {
                 let value =
                     read.winner(moment.now_ms).and_then(Sibling::value).filter(|_| read.kind == Kind::String);

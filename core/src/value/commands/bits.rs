@@ -1,20 +1,20 @@
 //! Strings as bits, the highest bit of the first byte in front, and numbers at any bit.
 
 use super::available::read;
-use super::chunks::Text;
+use super::chunks::{CHUNK_BYTES, Text, is_oversized};
 use super::definition::Definition;
 use super::definition::Effect::{Adds, Reads};
 use super::key_spec::{EXCHANGE, KeySpec, OVERWRITE, READ};
 use super::response::Item;
 use super::run::{Args, Done, Fail, Run, SYNTAX, integer};
 use super::string::{is_reversed, part_of};
-use crate::value::{BYTES_IN_UNIT, Kind};
+use crate::base::BTreeMap;
+use crate::value::{BYTES_IN_UNIT, Kind, Stop};
 use alloc::vec::Vec;
+use bytes::Bytes;
 use smallvec::SmallVec;
 
 const BAD_OFFSET: Fail = Fail::error("ERR bit offset is not an integer or out of range");
-/// `BITPOS` reads so many bits at a time.
-const SEARCHED_BITS: u64 = 8 << 16;
 const BIT: Type = Type { is_signed: false, width: 1 };
 const FIELDS: KeySpec = KeySpec { flags: "RW,access,update,variable_flags", ..EXCHANGE };
 
@@ -126,7 +126,6 @@ fn apply(run: &mut Run<'_, '_>, fields: &[Field]) -> Done<Vec<Option<i64>>> {
         .map(|field| field.bytes().end)
         .max()
         .unwrap_or(0);
-    run.check_length(end)?;
     let mut is_changed = end > text.length();
     if is_changed {
         text = text.grown_to(run, end)?;
@@ -238,11 +237,14 @@ fn count(run: &mut Run<'_, '_>) -> Done {
     if from == to || is_reversed(range.from, range.to.unwrap_or(-1)) {
         return run.out.count(0);
     }
-    let value = text.read(run.draft, from / 8..to.div_ceil(8))?;
-    let whole: u64 = value.iter().map(|byte| u64::from(byte.count_ones())).sum();
-    let before = value[0] & !(0xff >> (from % 8));
-    let behind = value[value.len() - 1] & (0xff_u16 >> ((to - 1) % 8 + 1)) as u8;
-    run.out.count(whole - u64::from(before.count_ones()) - u64::from(behind.count_ones()))
+    let (mut runs, mut count) = (text.runs(from / 8..to.div_ceil(8)), 0);
+    while let Some((offset, bytes)) = runs.next(run.draft)? {
+        count += bytes.iter().map(|byte| u64::from(byte.count_ones())).sum::<u64>();
+        // The first and the last byte may have bits outside the range.
+        let outside = (offset * 8..from).chain(to..(offset + bytes.len() as u64) * 8);
+        count -= outside.filter(|at| bit_at(&bytes, at - offset * 8)).count() as u64;
+    }
+    run.out.count(count)
 }
 
 fn find(run: &mut Run<'_, '_>) -> Done {
@@ -255,45 +257,99 @@ fn find(run: &mut Run<'_, '_>) -> Done {
         return run.out.push(Item::Integer(-i64::from(is_set)));
     }
     let ((from, to), other) = (range.bits(&text), if is_set { 0 } else { 0xff });
-    let (mut at, mut end) = (from, from);
-    while at < to && at >= end {
-        let start = at - at % 8;
-        end = to.min(start + SEARCHED_BITS);
-        let part = text.read(run.draft, start / 8..end.div_ceil(8))?;
-        while at < end && bit_at(&part, at - start) != is_set {
+    // No bit from `from` up to `at` is the wanted one.
+    let (mut runs, mut at) = (text.runs(from / 8..to.div_ceil(8)), from);
+    loop {
+        let (start, bytes) = runs.next(run.draft)?.map_or((to, Bytes::new()), |it| (it.0 * 8, it.1));
+        if at < start && !is_set {
+            break;
+        }
+        let end = to.min(start + bytes.len() as u64 * 8);
+        at = at.max(start);
+        while at < end && bit_at(&bytes, at - start) != is_set {
             // Bytes without such a bit are passed over as a whole.
-            at += if at % 8 == 0 && part[((at - start) / 8) as usize] == other { 8 } else { 1 };
+            at += if at % 8 == 0 && bytes[((at - start) / 8) as usize] == other { 8 } else { 1 };
+        }
+        if at < end || at >= to {
+            break;
         }
     }
     let is_found = at < to || (!is_set && range.to.is_none() && from < to);
     run.out.push(Item::Integer(if is_found { at as i64 } else { -1 }))
 }
 
-/// `BITOP`. It holds the result and one source at a time. A shorter string goes on with zeros.
+/// The chunks of a string by their offsets. Those that it lacks are zeros.
+type Chunks = BTreeMap<u64, Vec<u8>>;
+
+/// `BITOP`. It holds only the chunks of the result. A shorter string goes on with zeros.
 fn combine(run: &mut Run<'_, '_>) -> Done {
     let args = run.args;
     let operation = ["and", "or", "xor", "not"].into_iter().find(|name| args.is(0, name)).ok_or(SYNTAX)?;
     if operation == "not" && args.len() > 3 {
         return Err(Fail::error("ERR BITOP NOT must be called with a single source key."));
     }
-    let (mut result, mut length) = (Vec::new(), 0);
+    let (mut result, mut length) = (Chunks::new(), 0);
     for at in 2..args.len() {
-        let source = run.string(at)?.unwrap_or_default();
-        run.draft.charge((source.len() / BYTES_IN_UNIT) as u64)?;
-        length = length.max(source.len());
-        let narrows = operation == "and" && at > 2;
-        result.resize(if narrows { result.len().min(source.len()) } else { length }, 0);
-        let pairs = result.iter_mut().zip(&source[..]);
-        match operation {
-            _ if narrows => pairs.for_each(|(byte, other)| *byte &= other),
-            "xor" => pairs.for_each(|(byte, other)| *byte ^= other),
-            "not" => pairs.for_each(|(byte, other)| *byte = !other),
-            _ => pairs.for_each(|(byte, other)| *byte |= other),
+        let source = Text::open_at(run, at)?;
+        length = length.max(source.length());
+        if operation == "not" {
+            result = ones(run, length)?;
         }
+        result = merged(run, result, &source, if operation == "and" && at == 2 { "or" } else { operation })?;
     }
-    run.check_length(length as u64)?;
-    result.resize(length, 0);
-    let target = run.draft.find_to_replace(args.get(1))?;
-    run.draft.write(target, (length > 0).then(|| (Kind::String, result.into(), None)))?;
-    run.out.count(length as u64)
+    store(run, result, length)?;
+    run.out.count(length)
+}
+
+/// Stops a `BITOP` whose result would not fit into a step.
+fn check_result(run: &Run<'_, '_>, bytes: u64) -> Done {
+    if is_oversized(bytes) && bytes > run.draft.step_bytes_max { Err(Stop::TooLarge.into()) } else { Ok(()) }
+}
+
+fn ones(run: &mut Run<'_, '_>, length: u64) -> Done<Chunks> {
+    check_result(run, length)?;
+    run.draft.charge(length / BYTES_IN_UNIT as u64)?;
+    Ok((0..length).step_by(CHUNK_BYTES).map(|offset| (offset, alloc::vec![0xff; CHUNK_BYTES])).collect())
+}
+
+fn merged(run: &mut Run<'_, '_>, mut before: Chunks, source: &Text<'_>, operation: &str) -> Done<Chunks> {
+    let mut result = if operation == "and" { Chunks::new() } else { core::mem::take(&mut before) };
+    let mut runs = source.runs(0..source.length());
+    while let Some((start, bytes)) = runs.next(run.draft)? {
+        for (offset, other) in (start..).step_by(CHUNK_BYTES).zip(bytes.chunks(CHUNK_BYTES)) {
+            if operation == "and" {
+                let Some(mut chunk) = before.remove(&offset) else { continue };
+                chunk.truncate(other.len());
+                chunk.iter_mut().zip(other).for_each(|(byte, other)| *byte &= other);
+                result.insert(offset, chunk);
+                continue;
+            }
+            let chunk = result.entry(offset).or_default();
+            chunk.resize(chunk.len().max(other.len()), 0);
+            let pairs = chunk.iter_mut().zip(other);
+            match operation {
+                "or" => pairs.for_each(|(byte, other)| *byte |= other),
+                _ => pairs.for_each(|(byte, other)| *byte ^= other),
+            }
+        }
+        check_result(run, (result.len() * CHUNK_BYTES) as u64)?;
+    }
+    Ok(result)
+}
+
+/// Writes the result of a `BITOP`: as one record, unless it is oversized.
+fn store(run: &mut Run<'_, '_>, chunks: Chunks, length: u64) -> Done {
+    let key = run.args.get(1);
+    let mut parts = chunks.iter().map(|(at, chunk)| (*at, &chunk[..chunk.len().min((length - at) as usize)]));
+    if is_oversized(length) && run.draft.allows_protocol_6 {
+        let mut text = Text::replacing(run.draft, key)?.grown_to(run, length)?;
+        parts.try_for_each(|(offset, part)| text.write(run.draft, offset, part))?;
+        return text.save(run);
+    }
+    run.check_length(length)?;
+    run.draft.charge(length / BYTES_IN_UNIT as u64)?;
+    let mut bytes = alloc::vec![0; length as usize];
+    parts.for_each(|(offset, part)| bytes[offset as usize..][..part.len()].copy_from_slice(part));
+    let target = run.draft.find_to_replace(key)?;
+    Ok(run.draft.write(target, (length > 0).then(|| (Kind::String, bytes.into(), None)))?)
 }

@@ -84,7 +84,7 @@ impl Call {
         let definition = Definition::named(name.as_bytes()).expect("the name is that of a command");
         Call::new(definition, words.iter().copied())
     }
-    /// Reads a key of any type. Answers with its record, or with nothing.
+    /// Reads a key of any type. Answers with its record, or with nothing. Only an oversized string shows as chunked.
     #[inline]
     pub fn get(key: Bytes) -> Call {
         Call::with(&string::GET, smallvec![key] as Words)

@@ -6,15 +6,24 @@
 //!
 //! A long string of which a command changes a part becomes a [`Kind::Chunked`] one: a spread collection of such chunks, whose length is that
 //! of the string. Bytes that no chunk has are zeros. `SET` makes it one record again.
+//!
+//! A chunked string may be longer than a value, up to the 512 MiB of Redis. Such an *oversized* string is only read in
+//! parts, and a command on it costs what its chunks hold, not what its length is.
 
-use super::collection::Collection;
-use super::run::{Done, Run, WRONG_TYPE};
-use crate::value::{BYTES_IN_UNIT, Draft, Entry, Held, Kind, Span, Stop};
+use super::collection::{Collection, Walk};
+use super::run::{Done, Fail, Run, TOO_LONG, WRONG_TYPE};
+use crate::value::{BYTES_IN_UNIT, Draft, Entry, Held, Kind, Span, Stop, element_key};
+use crate::version::CELL_VALUE_BYTES_MAX;
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use core::ops::Range;
 
-const CHUNK_BYTES: usize = 2 << 10;
+/// The error for a read of more of a string than a value may have.
+pub const OVERSIZED: &str =
+    "ERR not done: at most 16 MiB of a string are read at once; use GETRANGE, or the commands on bits";
+/// The longest string of Redis has 2³² bits.
+pub(super) const STRING_BYTES_MAX: u64 = 512 << 20;
+pub(super) const CHUNK_BYTES: usize = 2 << 10;
 /// A string stays one record up to this size.
 const WHOLE_BYTES_MAX: usize = 8 << 10;
 /// Up to so many chunks are looked up one by one, which needs no scan.
@@ -22,6 +31,16 @@ const LOOKED_UP_COUNT_MAX: usize = 16;
 
 fn key_of(index: usize) -> [u8; 4] {
     (index as u32).to_be_bytes()
+}
+
+/// Whether so many bytes are too many to be read or written at once.
+pub fn is_oversized(bytes: u64) -> bool {
+    bytes > u64::from(CELL_VALUE_BYTES_MAX)
+}
+
+/// Returns the range from the first to the last byte that is not zero, if there is one.
+pub fn without_zeros(bytes: &[u8]) -> Option<Range<usize>> {
+    Some(bytes.iter().position(|byte| *byte != 0)?..bytes.iter().rposition(|byte| *byte != 0)? + 1)
 }
 
 /// Writes `part` at an offset, with zeros before it if need be.
@@ -55,6 +74,14 @@ impl<'k> Text<'k> {
             _ => Err(WRONG_TYPE),
         }
     }
+
+    /// An empty chunked string in place of whatever the key holds. It has no end.
+    pub fn replacing(draft: &mut Draft<'_>, key: &'k [u8]) -> Done<Text<'k>> {
+        let mut chunks = Collection::replacing(draft, key, Kind::Chunked)?;
+        chunks.spread(draft)?;
+        Ok(Text::Chunked(Box::new(chunks)))
+    }
+
     pub fn exists(&self) -> bool {
         !matches!(self, Text::Whole(Entry { live: None, .. }, _))
     }
@@ -66,18 +93,34 @@ impl<'k> Text<'k> {
     }
     /// Those bytes of a range that it has.
     pub fn read(&self, draft: &mut Draft<'_>, range: Range<u64>) -> Done<Bytes> {
-        let [start, end] = [range.start, range.end].map(|offset| offset.min(self.length()) as usize);
+        let [start, end] = [range.start, range.end].map(|offset| offset.min(self.length()));
         match self {
             Text::Whole(_, bytes) => {
-                draft.charge(((end - start) / BYTES_IN_UNIT) as u64)?;
-                Ok(bytes.slice(start..end))
+                draft.charge((end - start) / BYTES_IN_UNIT as u64)?;
+                Ok(bytes.slice(start as usize..end as usize))
             }
             Text::Chunked(chunks) => chunks.read_bytes(draft, start..end),
         }
     }
+
+    /// Walks over the stored bytes of a range.
+    pub fn runs(&self, range: Range<u64>) -> Runs {
+        let range = range.start.min(self.length())..range.end.min(self.length());
+        match self {
+            Text::Whole(_, bytes) => Runs { range, source: Source::Whole(Some(bytes.clone())) },
+            Text::Chunked(chunks) => chunks.runs(range),
+        }
+    }
+
     /// The same string with at least that length, ready for [`Text::write`].
     pub fn grown_to(self, run: &mut Run<'_, '_>, length: u64) -> Done<Text<'k>> {
-        run.check_length(length)?;
+        // A node of protocol 5 takes an oversized string for damage.
+        if !run.draft.allows_protocol_6 {
+            run.check_length(length)?;
+        } else if length > STRING_BYTES_MAX + size_of::<u64>() as u64 {
+            // As in Redis, a field of `BITFIELD` may begin at the last bit.
+            return Err(TOO_LONG);
+        }
         let length = length.max(self.length());
         let mut chunks = match self {
             Text::Whole(entry, bytes) if length as usize <= WHOLE_BYTES_MAX => {
@@ -139,37 +182,90 @@ impl<'k> Text<'k> {
     }
 }
 
-impl Collection<'_> {
-    fn read_bytes(&self, draft: &mut Draft<'_>, range: Range<usize>) -> Done<Bytes> {
-        if self.length() > u64::from(crate::version::CELL_VALUE_BYTES_MAX) {
-            return Err(Stop::Unreadable.into());
-        }
-        let (mut bytes, indexes) = (Vec::new(), range.start / CHUNK_BYTES..range.end.div_ceil(CHUNK_BYTES));
-        let mut append = |index: usize, chunk: &[u8]| {
-            let offset = index * CHUNK_BYTES;
-            let [start, end] = [range.start, range.end].map(|at| at.saturating_sub(offset).min(chunk.len()));
-            bytes.reserve_exact(range.len() - bytes.len());
-            bytes.resize(offset.saturating_sub(range.start), 0);
-            bytes.extend_from_slice(&chunk[start..end]);
-        };
-        draft.charge((range.len() / BYTES_IN_UNIT) as u64)?;
-        if indexes.len() <= LOOKED_UP_COUNT_MAX {
-            for index in indexes {
-                append(index, &self.get(draft, &key_of(index))?.unwrap_or_default());
+/// The stored bytes within a range of a string, in order. Those between two runs are zeros.
+#[derive(Debug)]
+pub(super) struct Runs {
+    range: Range<u64>,
+    source: Source,
+}
+
+#[derive(Debug)]
+enum Source {
+    Whole(Option<Bytes>),
+    /// The id of a collection, and the indexes of the chunks that are still to be looked up.
+    Few(u64, Range<usize>),
+    Many(Walk),
+}
+
+impl Runs {
+    /// Returns the offset and the bytes of the next run, which is not empty.
+    pub fn next(&mut self, draft: &mut Draft<'_>) -> Done<Option<(u64, Bytes)>> {
+        while let Some((offset, bytes)) = self.source.next(draft)? {
+            let [start, end] = [self.range.start, self.range.end]
+                .map(|at| at.saturating_sub(offset).min(bytes.len() as u64) as usize);
+            if start < end {
+                draft.charge(((end - start) / BYTES_IN_UNIT) as u64)?;
+                return Ok(Some((offset + start as u64, bytes.slice(start..end))));
             }
+        }
+        Ok(None)
+    }
+}
+
+impl Source {
+    fn next(&mut self, draft: &mut Draft<'_>) -> Done<Option<(u64, Bytes)>> {
+        let (index, chunk) = match self {
+            Source::Whole(bytes) => return Ok(bytes.take().map(|bytes| (0, bytes))),
+            Source::Few(id, indexes) => {
+                let Some(index) = indexes.next() else { return Ok(None) };
+                (index as u32, draft.record(&element_key(*id, &key_of(index)))?.unwrap_or_default())
+            }
+            Source::Many(walk) => {
+                let Some((key, chunk)) = walk.next(draft)? else { return Ok(None) };
+                (u32::from_be_bytes(*key.first_chunk().ok_or(Stop::Unreadable)?), chunk)
+            }
+        };
+        Ok(Some((u64::from(index) * CHUNK_BYTES as u64, chunk)))
+    }
+}
+
+impl Collection<'_> {
+    fn runs(&self, range: Range<u64>) -> Runs {
+        let indexes =
+            (range.start / CHUNK_BYTES as u64) as usize..range.end.div_ceil(CHUNK_BYTES as u64) as usize;
+        let source = if indexes.len() <= LOOKED_UP_COUNT_MAX {
+            Source::Few(self.shape.id, indexes)
         } else {
             let span = Span::new(&key_of(indexes.start), &key_of(indexes.end));
-            let mut walk = self.walk(span, false, indexes.len() as u64);
-            while let Some((key, chunk)) = walk.next(draft)? {
-                append(u32::from_be_bytes(*key.first_chunk().ok_or(Stop::Unreadable)?) as usize, &chunk);
-            }
+            Source::Many(self.walk(span, false, indexes.len() as u64))
+        };
+        Runs { range, source }
+    }
+
+    fn read_bytes(&self, draft: &mut Draft<'_>, range: Range<u64>) -> Done<Bytes> {
+        let length = range.end - range.start;
+        if is_oversized(length) {
+            return Err(Fail::error(OVERSIZED));
         }
-        bytes.resize(range.len(), 0);
+        let (mut bytes, mut runs) = (Vec::new(), self.runs(range.clone()));
+        while let Some((offset, run)) = runs.next(draft)? {
+            bytes.reserve_exact(length as usize - bytes.len());
+            bytes.resize((offset - range.start) as usize, 0);
+            bytes.extend_from_slice(&run);
+        }
+        // The zeros take time too.
+        draft.charge(length / BYTES_IN_UNIT as u64)?;
+        bytes.resize(length as usize, 0);
         Ok(bytes.into())
     }
 }
 
 impl Held {
+    /// Whether it is a string that is too long to be read at once.
+    pub(super) fn is_oversized(&self) -> bool {
+        self.kind == Kind::Chunked && self.shape().is_some_and(|shape| is_oversized(shape.length))
+    }
+
     /// The length of a string, chunked or not.
     pub(super) fn string_bytes(&self) -> Option<usize> {
         match self.kind {
@@ -187,8 +283,7 @@ impl<'a> Run<'a, '_> {
         let mut entry = self.draft.find(self.args.get(at))?;
         if let Some(held @ Held { kind: Kind::Chunked, .. }) = &mut entry.live {
             let chunks = self.open(at, Kind::Chunked)?;
-            (held.kind, held.bytes) =
-                (Kind::String, chunks.read_bytes(self.draft, 0..chunks.length() as usize)?);
+            (held.kind, held.bytes) = (Kind::String, chunks.read_bytes(self.draft, 0..chunks.length())?);
             entry.record = Bytes::new();
         }
         Ok(entry)

@@ -1,7 +1,8 @@
-//! `.load`: writes one part of a collection that is imported. The first part replaces the key, and the others add to it. A part that
+//! `.load`: writes one part of a collection or an oversized string that is imported. The first part replaces the key, and the others add to it. A part that
 //! comes twice changes nothing the second time, so an import may repeat one whose outcome is unknown.
 
 use super::call::Call;
+use super::chunks::Text;
 use super::collection::Collection;
 use super::definition::Definition;
 use super::definition::Effect::Adds;
@@ -32,7 +33,7 @@ fn load(run: &mut Run<'_, '_>) -> Done {
 fn load_part(run: &mut Run<'_, '_>) -> Done {
     let (args, draft) = (run.args, &mut *run.draft);
     let (key, last_id) = (args.get(0), args.get(4));
-    let kind = Kind::named(args.get(1)).filter(|kind| *kind != Kind::String).ok_or(SYNTAX)?;
+    let kind = Kind::named(args.get(1)).ok_or(SYNTAX)?.in_parts();
     let offset = args.at_least(2, 0, Fail::error("ERR the offset is out of range"))?;
     let ends_ms = Some(args.at_least(3, 0, Fail::error("ERR invalid expire time"))?).filter(|end| *end > 0);
     let words: Vec<&[u8]> = args.from(HEAD_COUNT).collect();
@@ -49,6 +50,9 @@ fn load_part(run: &mut Run<'_, '_>) -> Done {
         draft.write(entry, None)?;
     } else if !is_due(draft, key, (kind, ends_ms), offset, elements)? {
         return Ok(());
+    }
+    if kind == Kind::Chunked {
+        return load_string(run, elements, ends_ms);
     }
     let command = ["", "rpush", "sadd", "zadd", "hset", "xadd"][kind as usize];
     if kind == Kind::Stream {
@@ -70,6 +74,23 @@ fn load_part(run: &mut Run<'_, '_>) -> Done {
     collection.save(draft)
 }
 
+/// Writes the bytes of each element at its offset.
+fn load_string(run: &mut Run<'_, '_>, elements: &[&[&[u8]]], ends_ms: Option<u64>) -> Done {
+    let mut text = Text::open(run)?;
+    if !text.exists() {
+        text = Text::replacing(run.draft, run.args.get(0))?;
+    }
+    for element in elements {
+        let (offset, bytes) = (integer(element[0]).ok_or(SYNTAX)? as u64, element[1]);
+        text = text.grown_to(run, offset + bytes.len() as u64)?;
+        text.write(run.draft, offset, bytes)?;
+    }
+    if let Text::Chunked(chunks) = &mut text {
+        (chunks.is_changed, chunks.ends_ms) = (true, ends_ms);
+    }
+    text.save(run)
+}
+
 /// Splits the words into elements. None of them can be taken for an option of the command that adds it.
 fn elements_in<'w, 'a>(mut words: &'w [&'a [u8]], kind: Kind) -> Done<Vec<&'w [&'a [u8]]>> {
     let is_number = |text: &[u8]| !text.is_empty() && text.iter().all(u8::is_ascii_digit);
@@ -85,6 +106,7 @@ fn elements_in<'w, 'a>(mut words: &'w [&'a [u8]], kind: Kind) -> Done<Vec<&'w [&
             Kind::SortedSet => {
                 (matches!(element, [score, _] if Score::parse(score).is_some()), "a score and a member")
             }
+            Kind::Chunked => (matches!(element, [offset, _] if is_number(offset)), "an offset and bytes"),
             Kind::Stream if element.first().is_some_and(|word| rows::is_group_row(word)) => (true, ""),
             Kind::Stream => (
                 count.is_some_and(|count| count >= 3 && count % 2 == 1)

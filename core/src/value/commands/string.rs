@@ -1,7 +1,7 @@
 //! Strings: any bytes, which some commands read as a number.
 
 use super::available::{Available, read};
-use super::chunks::Text;
+use super::chunks::{OVERSIZED, STRING_BYTES_MAX, Text, is_oversized};
 use super::definition::Effect::{Adds, Exchanges, Reads};
 use super::definition::{Definition, Split, basic};
 use super::key_spec::{CREATE, EXCHANGE, INSERT, INSPECT, OVERWRITE, READ, TAKE, UPDATE};
@@ -170,7 +170,11 @@ impl<'a> Setting<'a> {
 }
 
 fn get_record(run: &mut Run<'_, '_>) -> Done {
-    let Entry { live, record, .. } = run.find_whole(0)?;
+    let mut entry = run.draft.find(run.args.get(0))?;
+    if entry.live.as_ref().is_some_and(|held| held.kind == Kind::Chunked && !held.is_oversized()) {
+        entry = run.find_whole(0)?;
+    }
+    let Entry { live, record, .. } = entry;
     run.out.value(live.map(|held| if record.is_empty() { held.to_record() } else { record }))
 }
 
@@ -275,8 +279,16 @@ fn overwrite(run: &mut Run<'_, '_>, offset: Option<u32>, part: &[u8]) -> Done {
     if part.is_empty() && (text.exists() || offset.is_some()) {
         return run.out.count(text.length());
     }
-    let offset = offset.map_or(text.length(), u64::from);
-    let mut text = text.grown_to(run, offset + part.len() as u64)?;
+    let (appends, offset) = (offset.is_none(), offset.map_or(text.length(), u64::from));
+    let end = offset + part.len() as u64;
+    if end > STRING_BYTES_MAX {
+        return Err(TOO_LONG);
+    }
+    // Who appends reads the whole string, most often, and should hear of the limit while that still works.
+    if appends && !is_oversized(text.length()) {
+        run.check_length(end)?;
+    }
+    let mut text = text.grown_to(run, end)?;
     text.write(run.draft, offset, part)?;
     run.out.count(text.length())?;
     text.save(run)
@@ -284,6 +296,9 @@ fn overwrite(run: &mut Run<'_, '_>, offset: Option<u32>, part: &[u8]) -> Done {
 
 fn get_many(run: &mut Run<'_, '_>) -> Done {
     let values = (0..run.args.len()).map(|at| run.held(at)).collect::<Done<Vec<_>>>()?;
+    if values.iter().flatten().any(Held::is_oversized) {
+        return Err(Fail::error(OVERSIZED));
+    }
     // All at once, so that an answer that needs more room says how much.
     run.out.check(values.iter().flatten().filter_map(Held::string_bytes).fold(0, usize::saturating_add))?;
     run.out.begin(Item::Array, values.len() as u64)?;

@@ -2,6 +2,7 @@
 //! the admin port, and a shard uses one to build trees. No client can name them.
 
 use super::call::Call;
+use super::chunks::{Text, is_oversized, without_zeros};
 use super::collection::{Collection, Shape, everything, unpack};
 use super::definition::Definition;
 use super::definition::Effect::{Adds, Reads};
@@ -156,7 +157,7 @@ fn index(run: &mut Run<'_, '_>) -> Done {
 
 /// Takes a key, a cursor that is empty at first, and a count. Answers with nothing, or with the type, the length, the end or 0, the last id of a stream,
 /// the elements, and the next cursor or nothing. Each element is an array of the arguments that add it. From the cursor `\0` on, a sorted
-/// set comes in the order of its names, which needs no other records.
+/// set comes in the order of its names, which needs no other records. Of the strings, only an oversized one has pages.
 fn page(run: &mut Run<'_, '_>) -> Done {
     let (collection, count) =
         (Collection::of(run.draft.find(run.args.get(0))?, Kind::List)?, run.args.at_least(2, 1, SYNTAX)?);
@@ -164,7 +165,7 @@ fn page(run: &mut Run<'_, '_>) -> Done {
     if !collection.exists() {
         return out.push(Item::Null);
     }
-    if kind == Kind::Chunked {
+    if kind == Kind::Chunked && !is_oversized(collection.length()) {
         return Err(WRONG_TYPE);
     }
     let fields = (kind == Kind::Hash).then(|| Fields::open(run.draft, run.args.get(0))).transpose()?;
@@ -182,6 +183,7 @@ fn page(run: &mut Run<'_, '_>) -> Done {
     }
     let from = run.args.get(1);
     let span = match kind {
+        Kind::Chunked => return page_of_string(run, &Text::Chunked(collection.into()), count),
         Kind::SortedSet if from.first() != Some(&0) => return page_by_score(run, collection, count),
         Kind::SortedSet => Span::new(from, &[1]),
         Kind::List => Span::new(from, &[PAGE_MARK]),
@@ -216,6 +218,36 @@ fn page(run: &mut Run<'_, '_>) -> Done {
     }
     out.close(place, found)?;
     out.bulk_or_null(next)
+}
+
+/// The elements and the cursor of a [`page`] of an oversized string. An element is an offset and the bytes there, and
+/// zeros between elements are left out. The first one has no bytes and gives the length.
+fn page_of_string(run: &mut Run<'_, '_>, text: &Text<'_>, count: u64) -> Done {
+    let push = |out: &mut Builder, offset: u64, bytes: &[u8]| {
+        let offset = offset.to_string();
+        [Item::Array(2), Item::Bulk(offset.as_bytes()), Item::Bulk(bytes)]
+            .into_iter()
+            .try_for_each(|it| out.push(it))
+    };
+    let from = run.args.get(1).first_chunk().map(|cursor| u64::from_be_bytes(*cursor));
+    let (place, mut found) = (run.out.open(Item::Array), u64::from(from.is_none()));
+    if from.is_none() {
+        push(&mut run.out, text.length(), &[])?;
+    }
+    let (mut runs, mut read_count, mut bytes) = (text.runs(from.unwrap_or(0)..text.length()), 0, 0);
+    let next = loop {
+        let (offset, stored) = match runs.next(run.draft)? {
+            Some(next) if read_count < count && bytes < PAGE_BYTES => next,
+            next => break next.map(|(offset, _)| Bytes::copy_from_slice(&offset.to_be_bytes())),
+        };
+        (read_count, bytes) = (read_count + 1, bytes + stored.len());
+        if let Some(range) = without_zeros(&stored) {
+            push(&mut run.out, offset + range.start as u64, &stored[range])?;
+            found += 1;
+        }
+    };
+    run.out.close(place, found)?;
+    run.out.bulk_or_null(next)
 }
 
 fn push_member(out: &mut Builder, score: Score, member: &[u8]) -> Done {

@@ -103,8 +103,8 @@ impl Row {
     fn collection_kind(&self) -> Result<Kind, String> {
         let name = self.column("type")?;
         Kind::named(name.as_bytes())
-            .filter(|kind| *kind != Kind::String)
-            .ok_or_else(|| format!("its type '{name}' is none of hash, list, set, zset and stream"))
+            .map(Kind::in_parts)
+            .ok_or_else(|| format!("its type '{name}' is none of hash, list, set, zset, stream and string"))
     }
     /// A row of `export --for-spreadsheet` as a plain export has it.
     fn without_marks(&self) -> Result<Row, String> {

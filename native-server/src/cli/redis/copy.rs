@@ -7,13 +7,16 @@ use super::groups;
 use super::progress::Progress;
 use super::server::{Scan, Server, kind_named};
 use crate::admin::Entry;
+use crate::cli::complain;
 use crate::cli::loading::{Loader, Target, quoted};
 use crate::server::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use bytes::Bytes;
-use kvorum_core::value::Kind;
+use kvorum_core::value::{Kind, is_oversized, without_zeros};
 
 /// Bytes of values that are asked for at once.
 const GROUP_BYTES: usize = 2 << 20;
+/// An oversized string is cut into runs of the size of a node's chunks. Those that are all zeros are left out.
+const RUN_BYTES: usize = 2 << 10;
 
 /// A key that is to be read.
 struct Found {
@@ -81,8 +84,15 @@ impl Copy<'_> {
                 _ if key.len() > KEY_BYTES_MAX as usize => {
                     self.leave_out(&key, &format!("the key is longer than {} KiB", KEY_BYTES_MAX >> 10));
                 }
-                (Reply::Integer(length), _) if *length > i64::from(VALUE_BYTES_MAX) => {
-                    self.leave_out(&key, &format!("the value is larger than {} MiB", VALUE_BYTES_MAX >> 20));
+                (Reply::Integer(length), Ok(Some(expires_at_ms))) if is_oversized(*length as u64) => {
+                    match self.oversized_string(
+                        server,
+                        &Found { key: key.clone(), expires_at_ms },
+                        *length as u64,
+                    )? {
+                        Ok(()) => self.progress.add(1),
+                        Err(why) => self.leave_out(&key, &why),
+                    }
                 }
                 (Reply::Integer(length), Ok(Some(expires_at_ms))) => {
                     strings.push((Found { key, expires_at_ms }, *length as usize));
@@ -130,6 +140,45 @@ impl Copy<'_> {
         self.progress.add(count);
         Ok(())
     }
+
+    /// Copies a string that is too long to be read whole, without its runs of zeros. The inner error says why it has not.
+    fn oversized_string(
+        &mut self,
+        server: &mut Server,
+        Found { key, expires_at_ms }: &Found,
+        length: u64,
+    ) -> Result<Result<(), String>, String> {
+        let size = VALUE_BYTES_MAX >> 20;
+        if self.target.no_collections.is_some() {
+            return Ok(Err(format!("the value is larger than {size} MiB")));
+        }
+        if self.loader.oversized.insert(key.clone()) {
+            complain(format!(
+                "warning: the string {} has over {size} MiB, so GET cannot read it. GETRANGE and the commands on bits can",
+                quoted(key)
+            ));
+        }
+        let (mut pages, end) =
+            (Pages::new(key.clone(), Kind::Chunked, *expires_at_ms, false), length.to_string());
+        let mut entries = pages.entries_of(&[vec![end.as_bytes(), b""]])?;
+        for start in (0..length).step_by(GROUP_BYTES) {
+            let [from, to] = [start, start + GROUP_BYTES as u64 - 1].map(|at| at.to_string().into_bytes());
+            let bytes = match server.connection.ask([b"GETRANGE", &key[..], &from, &to])? {
+                Reply::Text(bytes) => bytes,
+                other => return Ok(Err(other.refusal())),
+            };
+            let mut runs = Vec::new();
+            for (offset, run) in (start..).step_by(RUN_BYTES).zip(bytes.chunks(RUN_BYTES)) {
+                runs.extend(without_zeros(run).map(|at| ((offset + at.start as u64).to_string(), &run[at])));
+            }
+            let elements: Vec<_> = runs.iter().map(|(offset, run)| vec![offset.as_bytes(), run]).collect();
+            entries.extend(pages.entries_of(&elements)?);
+            entries.drain(..).try_for_each(|entry| self.loader.push(entry))?;
+            self.progress.add(0);
+        }
+        Ok(Ok(()))
+    }
+
     /// Finds out the types of keys that are no strings, and about how large their first pages are.
     fn collections_among(
         &mut self,

@@ -7,10 +7,11 @@ use super::server::{SKEW_MS_MAX, Server, is_expiring, kind_named};
 use crate::admin::{Entry, Page};
 use crate::cli::loading::{Findings, Target};
 use bytes::Bytes;
-use kvorum_core::value::Kind;
+use kvorum_core::value::{Kind, integer};
 use std::collections::HashMap;
 
 pub const OTHER_LENGTH: &str = "the numbers of elements differ";
+const OTHER_VALUE: &str = "the values differ";
 const OTHER_ELEMENTS: &str = "the elements differ";
 pub const ONLY_IN_CLUSTER: &str = "only in the cluster";
 
@@ -36,6 +37,8 @@ pub struct Questions<'a> {
     ends: HashMap<Bytes, u64>,
     /// Hashes whose lengths differ, perhaps only by fields that have just expired.
     pub uneven: Vec<Bytes>,
+    /// For each oversized string: how many bits are set in its pages so far.
+    bit_counts: HashMap<Bytes, i64>,
 }
 
 fn text(bytes: &[u8]) -> Reply {
@@ -48,7 +51,14 @@ fn score_in(text: &[u8]) -> Option<f64> {
 
 impl<'a> Questions<'a> {
     pub fn new(server: &'a mut Server, target: &'a Target) -> Questions<'a> {
-        Questions { server, target, asked: Vec::new(), ends: HashMap::new(), uneven: Vec::new() }
+        Questions {
+            server,
+            target,
+            asked: Vec::new(),
+            ends: HashMap::new(),
+            uneven: Vec::new(),
+            bit_counts: HashMap::new(),
+        }
     }
     /// Whether a key that was added is about to expire in the cluster.
     pub fn is_expiring(&self, key: &Bytes) -> bool {
@@ -68,7 +78,7 @@ impl<'a> Questions<'a> {
         Entry { key, kind, value, expires_at_ms, .. }: &Entry,
     ) -> Result<Option<Page>, String> {
         self.ends.insert(key.clone(), *expires_at_ms);
-        self.add("TYPE", key, &[], Expected::Type(*kind));
+        self.add("TYPE", key, &[], Expected::Type(kind.for_clients()));
         self.add(
             &String::from_utf8_lossy(self.server.expiry_command()),
             key,
@@ -76,12 +86,12 @@ impl<'a> Questions<'a> {
             Expected::Expiry(*expires_at_ms),
         );
         if *kind == Kind::String {
-            self.add("GET", key, &[], Expected::Reply(Reply::Text(value.clone()), "the values differ"));
+            self.add("GET", key, &[], Expected::Reply(Reply::Text(value.clone()), OTHER_VALUE));
             return Ok(None);
         }
         let page: Page = serde_json::from_slice(value)
             .map_err(|error| format!("the node's answer cannot be read: {error}"))?;
-        let command = ["STRLEN", "LLEN", "SCARD", "ZCARD", "HLEN", "XLEN"][*kind as usize];
+        let command = ["STRLEN", "LLEN", "SCARD", "ZCARD", "HLEN", "XLEN"][kind.for_clients() as usize];
         if *kind == Kind::Hash && self.server.field_expiry.is_known {
             // A hash also ends with its last field.
             let mut ends = page.elements.iter().map(|words| end_of(&words.collect::<Vec<_>>()));
@@ -111,6 +121,9 @@ impl<'a> Questions<'a> {
             }
         }
         let elements: Vec<Vec<&[u8]>> = page.elements.iter().map(Iterator::collect).collect();
+        if kind == Kind::Chunked {
+            return self.add_runs(key, &elements, page.cursor.is_none());
+        }
         let same = |reply| Expected::Reply(reply, OTHER_ELEMENTS);
         let (Some(&[first, ..]), Some(&[last, ..])) =
             (elements.first().map(Vec::as_slice), elements.last().map(Vec::as_slice))
@@ -121,9 +134,7 @@ impl<'a> Questions<'a> {
         let [from, to, count] =
             [offset, offset + elements.len() - 1, elements.len()].map(|it| it.to_string().into_bytes());
         match kind {
-            Kind::List | Kind::String | Kind::Chunked => {
-                self.add("LRANGE", key, &[&from, &to], all(|words| text(words[0])))
-            }
+            Kind::List => self.add("LRANGE", key, &[&from, &to], all(|words| text(words[0]))),
             Kind::Stream => {
                 let entry = |words: &Vec<&[u8]>| {
                     Reply::Array(vec![
@@ -142,6 +153,23 @@ impl<'a> Questions<'a> {
             }),
         }
     }
+
+    /// About the offsets and bytes of an oversized string. The number of its bits shows that all other bytes are zeros.
+    fn add_runs(&mut self, key: &Bytes, elements: &[Vec<&[u8]>], is_last: bool) {
+        let mut count = self.bit_counts.remove(key).unwrap_or(0);
+        for words in elements {
+            let [from, bytes @ [_, ..]] = words[..] else { continue };
+            let to = (integer(from).unwrap_or(0) + bytes.len() as i64 - 1).to_string();
+            self.add("GETRANGE", key, &[from, to.as_bytes()], Expected::Reply(text(bytes), OTHER_VALUE));
+            count += bytes.iter().map(|byte| i64::from(byte.count_ones())).sum::<i64>();
+        }
+        if is_last {
+            self.add("BITCOUNT", key, &[], Expected::Reply(Reply::Integer(count), OTHER_VALUE));
+        } else {
+            self.bit_counts.insert(key.clone(), count);
+        }
+    }
+
     fn add_fields(&mut self, key: &Bytes, elements: Vec<Vec<&[u8]>>) {
         let now_ms = self.target.now_ms();
         for words in elements.iter().filter(|words| !is_expiring(end_of(words), now_ms)) {

@@ -35,7 +35,7 @@ impl Partition {
             self.records.insert(record_key, new);
         }
     }
-    fn answer(&mut self, line: &str) -> Result<Response, Stop> {
+    pub(super) fn answer(&mut self, line: &str) -> Result<Response, Stop> {
         self.step(&[command_of(line)]).responses.remove(0)
     }
     /// A list in which each element of `numbers` is a run.
