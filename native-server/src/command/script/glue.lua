@@ -274,7 +274,7 @@ cjson = {
     settings.ratio, settings.safe = ratio or settings.ratio, safe or settings.safe
     return settings.converts, settings.ratio, settings.safe
   end,
-  -- Numbers that JSON does not know are refused always.
+  -- Numbers that JSON does not know are always decoded, and never encoded. Those are the defaults of Redis.
   encode_invalid_numbers = nothing, decode_invalid_numbers = nothing, encode_keep_buffer = nothing,
   new = function() return cjson end,
   null = rust.null, _NAME = 'cjson', _VERSION = '2.1.0',

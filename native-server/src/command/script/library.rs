@@ -5,6 +5,7 @@
 
 mod bit;
 mod json;
+mod json_decoder;
 mod msgpack;
 mod packing;
 mod pattern;
@@ -41,7 +42,8 @@ pub fn functions(lua: &Lua) -> Result<Table> {
         lua.create_string(json::encode(&value, depth, &json::Style { digits, converts, ratio, safe })?)
     };
     all.raw_set("encode_json", lua.create_function(encode)?)?;
-    let decode = |lua: &Lua, (text, depth): (LuaString, usize)| json::decode(lua, &text.as_bytes(), depth);
+    let decode =
+        |lua: &Lua, (text, depth): (LuaString, usize)| json_decoder::decode(lua, &text.as_bytes(), depth);
     all.raw_set("decode_json", lua.create_function(decode)?)?;
     all.raw_set("pack_msgpack", lua.create_function(msgpack::pack)?)?;
     all.raw_set("unpack_msgpack", lua.create_function(msgpack::unpack)?)?;

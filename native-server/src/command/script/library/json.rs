@@ -1,15 +1,10 @@
-//! The functions of `cjson`: values of Lua as JSON, and back.
+//! `cjson.encode`: values of Lua as JSON.
 //!
-//! Lua's limits do not reach into them, and a small table can stand for a huge text. So both directions build nothing but their
-//! result, and check the limits before each value.
+//! Lua's limits do not reach into it, and a small table can stand for a huge text. So it builds nothing but its result, and checks
+//! the limits before each value.
 
 use super::within_limits;
-use mlua::{Error, Lua, Result, Table, Value};
-use serde::de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor};
-use serde_json::Deserializer;
-use std::borrow::Cow;
-use std::cell::Cell;
-use std::fmt;
+use mlua::{Error, Result, Table, Value};
 
 /// How values become JSON.
 pub struct Style {
@@ -28,48 +23,6 @@ pub fn encode(value: &Value, depth: usize, style: &Style) -> Result<Vec<u8>> {
     let mut out = Vec::new();
     write(value, depth, style, &mut out)?;
     Ok(out)
-}
-
-/// `cjson.decode`.
-pub fn decode(lua: &Lua, text: &[u8], depth: usize) -> Result<Value> {
-    let text = prepared(text, depth)?;
-    let mut reader = Deserializer::from_slice(&text);
-    reader.disable_recursion_limit(); // It is looked after above.
-    let builder = Builder { lua, failure: Cell::new(None) };
-    let value = builder.deserialize(&mut reader).and_then(|value| reader.end().map(|()| value));
-    value.map_err(|error| {
-        builder.failure.take().unwrap_or_else(|| Error::runtime(format!("invalid JSON: {error}")))
-    })
-}
-
-/// Refuses a text that is nested too deeply, and escapes the control characters in its strings, which `cjson` accepts.
-fn prepared(text: &[u8], depth_max: usize) -> Result<Cow<'_, [u8]>> {
-    let (mut depth, mut is_string, mut is_escaped) = (0usize, false, false);
-    let (mut escaped, mut copied) = (Vec::new(), 0);
-    for (at, byte) in text.iter().enumerate() {
-        match byte {
-            _ if is_escaped => is_escaped = false,
-            b'\\' if is_string => is_escaped = true,
-            b'"' => is_string = !is_string,
-            1..32 if is_string => {
-                within_limits(escaped.len())?;
-                escaped.extend_from_slice(&text[copied..at]);
-                escaped.extend_from_slice(format!("\\u{byte:04x}").as_bytes());
-                copied = at + 1;
-            }
-            b'[' | b'{' if !is_string && depth == depth_max => {
-                return Err(Error::runtime("Found too many nested data structures"));
-            }
-            b'[' | b'{' if !is_string => depth += 1,
-            b']' | b'}' if !is_string => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-    }
-    if copied == 0 {
-        return Ok(Cow::Borrowed(text));
-    }
-    escaped.extend_from_slice(&text[copied..]);
-    Ok(Cow::Owned(escaped))
 }
 
 fn refuse(what: &str) -> Result<()> {
@@ -169,70 +122,4 @@ fn number_text(number: f64, digits: usize) -> String {
         return trimmed(&format!("{number:.*}", (digits as i32 - 1 - exponent) as usize));
     }
     format!("{}e{exponent:+03}", trimmed(mantissa))
-}
-
-/// Makes values of Lua while JSON is read.
-struct Builder<'a> {
-    lua: &'a Lua,
-    /// Why it gave up, if the text was not the reason.
-    failure: Cell<Option<Error>>,
-}
-
-type Built<E> = std::result::Result<Value, E>;
-
-impl Builder<'_> {
-    fn noted<T, E: de::Error>(&self, result: Result<T>) -> std::result::Result<T, E> {
-        result.map_err(|error| {
-            self.failure.set(Some(error));
-            E::custom("stopped")
-        })
-    }
-}
-
-impl<'de> DeserializeSeed<'de> for &Builder<'_> {
-    type Value = Value;
-    fn deserialize<D: de::Deserializer<'de>>(self, reader: D) -> Built<D::Error> {
-        self.noted(within_limits(0))?;
-        reader.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for &Builder<'_> {
-    type Value = Value;
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a value")
-    }
-    fn visit_unit<E>(self) -> Built<E> {
-        Ok(Value::NULL)
-    }
-    fn visit_bool<E>(self, is: bool) -> Built<E> {
-        Ok(Value::Boolean(is))
-    }
-    fn visit_i64<E>(self, number: i64) -> Built<E> {
-        Ok(Value::Number(number as f64))
-    }
-    fn visit_u64<E>(self, number: u64) -> Built<E> {
-        Ok(Value::Number(number as f64))
-    }
-    fn visit_f64<E>(self, number: f64) -> Built<E> {
-        Ok(Value::Number(number))
-    }
-    fn visit_str<E: de::Error>(self, text: &str) -> Built<E> {
-        self.noted(self.lua.create_string(text)).map(Value::String)
-    }
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Built<A::Error> {
-        let (table, mut place) = (self.noted(self.lua.create_table())?, 0);
-        while let Some(item) = items.next_element_seed(self)? {
-            place += 1;
-            self.noted(table.raw_set(place, item))?;
-        }
-        Ok(Value::Table(table))
-    }
-    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Built<A::Error> {
-        let table = self.noted(self.lua.create_table())?;
-        while let Some((name, value)) = fields.next_entry_seed(self, self)? {
-            self.noted(table.raw_set(name, value))?;
-        }
-        Ok(Value::Table(table))
-    }
 }
