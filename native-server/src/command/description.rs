@@ -238,7 +238,7 @@ mod tests {
     #[test]
     fn each_name_is_described_once_and_found() {
         assert!(all().is_sorted_by(|one, other| one.name < other.name));
-        assert!(refusal_of(b"HSETEX").is_some_and(|reason| reason.contains("HEXPIRE")));
+        assert!(refusal_of(b"FCALL").is_some_and(|reason| reason.contains("EVAL")));
         assert!(refusal_of(b"Lcs").is_some_and(|reason| reason.contains("GET it")));
         assert_eq!([refusal_of(b"get"), refusal_of(b"nosuch"), refusal_of(b"function|list")], [None; 3]);
         let names = |name| subcommands_of(name).map(|known| known.name).collect::<Vec<_>>();

@@ -15,7 +15,7 @@ pub(super) use info::is_section_wanted;
 pub(super) use server_info::REDIS_VERSION;
 pub use server_info::ServerInfo;
 
-use super::arguments::{CommandError, arity_of, err};
+use super::arguments::{CommandError, arity_of, err, is, unknown_subcommand};
 use super::node::NodeFacts;
 use super::session::Session;
 use super::table::{Spec, Verb};
@@ -98,6 +98,16 @@ pub fn run(
         Verb::Client => return client::client(spec, args, session, node, out),
         Verb::Config => config::config(spec, args, session, node, out)?,
         Verb::SlowLog => node.settings().slow_log.answer(spec, args, out)?,
+        Verb::Latency | Verb::Module => {
+            let word = if spec.verb == Verb::Latency { "latest" } else { "list" };
+            if !is(args.get(1), word) {
+                return Err(unknown_subcommand(spec, args));
+            }
+            if args.len() > 2 {
+                return Err(arity_of(spec, word));
+            }
+            out.array(0);
+        }
         Verb::Monitor => {
             session.monitor.get_or_insert_with(|| node.settings().monitors.add(&session.info).into());
             out.ok();

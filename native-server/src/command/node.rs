@@ -68,6 +68,8 @@ pub struct NodeSettings {
     pub zone: Option<String>,
     /// When it started.
     pub since: Instant,
+    /// The same in Unix seconds.
+    pub started_s: u64,
 }
 
 impl NodeSettings {

@@ -92,6 +92,8 @@ fn plan_own(
         | Verb::Object
         | Verb::Memory
         | Verb::SlowLog
+        | Verb::Latency
+        | Verb::Module
         | Verb::Acl
         | Verb::PubSub
         | Verb::Script

@@ -22,7 +22,7 @@ macro_rules! verbs {
 verbs! {
     Scan, Keys, RandomKey, DbSize, FlushDb, FlushAll, Object, Memory, Multi, Exec, Discard, Watch, Unwatch, Eval,
     EvalSha, EvalRo, EvalShaRo, Script, Ping, Echo, Hello, Auth, Acl, Quit, Reset, Select, Client, ReadOnly,
-    ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Monitor, Time, Role, Wait, WaitAof,
+    ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Monitor, Latency, Module, Time, Role, Wait, WaitAof,
     KvExplain, XGroup, XInfo,
     Publish, SPublish, Subscribe, PSubscribe, SSubscribe, Unsubscribe, PUnsubscribe, SUnsubscribe, PubSub,
 }

@@ -1,5 +1,6 @@
 //! How much memory a node takes that was not told: a share of what its machine or its container has.
 
+use crate::command::process::machine_bytes;
 use std::fs::read_to_string;
 use std::path::Path;
 
@@ -11,7 +12,7 @@ const USUAL_BYTES_MIN: u64 = 256 << 20;
 /// What `--memory` is without a word of the operator.
 pub fn default_bytes() -> u64 {
     let read = |path: &str| read_to_string(path).ok();
-    let found = [total(&read("/proc/meminfo").unwrap_or_default()), group_limit(read)];
+    let found = [machine_bytes(), group_limit(read)];
     default_of(found.into_iter().flatten().min())
 }
 
@@ -24,12 +25,6 @@ pub fn text_of(bytes: u64) -> String {
 fn default_of(available: Option<u64>) -> u64 {
     let bytes = available.map_or(USUAL_BYTES_MIN, |bytes| (bytes / 8).max(USUAL_BYTES_MIN).min(bytes / 4));
     (bytes >> 20 << 20).max(BYTES_MIN)
-}
-
-/// Of the machine, as Linux tells it.
-fn total(meminfo: &str) -> Option<u64> {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
-    line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1 << 10)
 }
 
 /// The least limit of the control groups that this process is in: of its own, and of those around it.
@@ -65,8 +60,6 @@ mod tests {
 
     #[test]
     fn a_node_takes_an_eighth_of_what_it_may_have() {
-        assert_eq!(total("MemTotal:       24689764 kB\nMemFree: 1 kB\n"), Some(24_689_764 << 10));
-        assert_eq!(total("MemTotal: much\n"), None);
         assert_eq!(default_of(Some(24 << 30)), 3 << 30);
         assert_eq!((default_of(Some(1 << 30)), default_of(None)), (256 << 20, 256 << 20));
         assert_eq!(text_of(default_of(Some(24_689_764 << 10))), "3013M");

@@ -35,7 +35,7 @@ use mio::{Poll, Waker};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 const _: () =
     assert!(KEY_BYTES_MAX as usize + 64 <= kvorum_core::lsm::KEY_BYTES_MAX, "a hint's key must fit");
@@ -338,6 +338,7 @@ fn settings(
         access,
         certificates,
         since: Instant::now(),
+        started_s: SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs()),
     }
 }
 

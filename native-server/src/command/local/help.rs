@@ -16,6 +16,8 @@ pub fn lines_of(verb: Verb) -> &'static [&'static str] {
         Verb::PubSub => PUBSUB,
         Verb::Script => SCRIPT,
         Verb::SlowLog => SLOWLOG,
+        Verb::Latency => &["LATEST", "    Return an empty list. /metrics of the admin port has latencies."],
+        Verb::Module => &["LIST", "    Return an empty list."],
         Verb::XGroup => XGROUP,
         Verb::XInfo => XINFO,
         _ => &[],

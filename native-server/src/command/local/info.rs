@@ -5,7 +5,7 @@ use super::ServerInfo;
 use super::config::maxmemory;
 use crate::command::arguments::is;
 use crate::command::node::{CommandStats, NodeFacts};
-use crate::command::process::{cpu_seconds, resident_bytes, resident_bytes_peak};
+use crate::command::process::{cpu_seconds, machine_bytes, resident_bytes, resident_bytes_peak};
 use crate::command::table::Row;
 use crate::pubsub::Topic;
 use crate::resp::Args;
@@ -85,6 +85,9 @@ fn write_section(
             line("used_memory_peak_human", &format_args!("{:.2}M", peak as f64 / (1u64 << 20) as f64));
             line("number_of_cached_scripts", &load.scripts);
             line("used_memory_rss", &used);
+            let total = machine_bytes().unwrap_or(0);
+            line("total_system_memory", &total);
+            line("total_system_memory_human", &format_args!("{:.2}G", total as f64 / (1u64 << 30) as f64));
             let (bytes_max, policy) = maxmemory(keyspace, node);
             line("maxmemory", &bytes_max);
             line("maxmemory_policy", &policy);
@@ -104,7 +107,10 @@ fn write_section(
             let writes = if load.is_refusing { "err" } else { "ok" };
             line("loading", &u8::from(node.is_loading()));
             line("async_loading", &0);
+            // A Redis that has only its append-only file counts both from its start.
+            line("rdb_changes_since_last_save", &load.puts);
             line("rdb_bgsave_in_progress", &0);
+            line("rdb_last_save_time", &settings.started_s);
             line("rdb_last_bgsave_status", &writes);
             line("aof_enabled", &1);
             line("aof_rewrite_in_progress", &0);

@@ -57,6 +57,7 @@ impl Node {
             certificates: Default::default(),
             zone: None,
             since: Instant::now(),
+            started_s: 0,
         };
         let (poll, clock, (sender, admin_calls)) =
             (mio::Poll::new().unwrap(), Clock::start(), unbounded_channel());
