@@ -34,7 +34,7 @@ fn huge_radii_counts_and_patterns_stop_at_the_budget_and_small_ones_do_not() {
     partition.run(&format!("geoadd geo {}", words(6_400, |n| format!("{} {} {n}", n % 80, n / 80))));
     partition.run(&format!("pfadd dense {}", words(3_000, |n| n.to_string())));
     partition.fill(Kind::List, "list", 0..6_000);
-    partition.texts("rpush few 1 2 3; set x*4000 1; setbit bits 500000 1");
+    partition.texts("rpush few 1 2 3; set x*4000 1; setrange bits 0 x*62000");
     let (pattern, most) = (format!("*{}y", "?".repeat(2_000)), i64::MAX);
     for (small, huge) in [
         ("georadius geo 40 40 200 km", "georadius geo 40 40 inf km count 1".into()),
