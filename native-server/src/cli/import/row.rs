@@ -248,7 +248,7 @@ mod tests {
         for wrong in [
             r#"{"key":"k"}"#,
             r#"{"key":"k","elements":["a"]}"#,
-            r#"{"key":"k","type":"string","elements":["a"]}"#,
+            r#"{"key":"k","type":"module","elements":["a"]}"#,
             r#"{"key":"k","value":1}"#,
             r#"{"key":"k","key_hex":"00","value":"v"}"#,
             r#"{"key_hex":"0","value":"v"}"#,
