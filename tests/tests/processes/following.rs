@@ -90,14 +90,14 @@ fn all_changes_arrive_also_those_that_redis_does_not_report() {
         "ACL SETUSER reader on >p ~* +@read +@connection +time +info
          MSET deleted 1 renamed 2 retyped 3
          SET kept 4 EX 1000
-         SETRANGE huge 16777216 x
          XADD read 1-1 f v
          XGROUP CREATE read g 0
          XADD grouped 1-1 f v
          XADD advanced 1-1 f v",
     );
+    source.ask_bytes(&[b"RPUSH", b"huge", &vec![b'x'; (16 << 20) + 1]]).unwrap();
     let follower = Follower::start(&format!("redis://reader:p@{}", redis.address), &cluster[0], &[]);
-    assert!(follower.said().contains("larger than 16 MiB: \"huge\""), "{}", follower.said());
+    assert!(follower.said().contains("more than 16 MiB: \"huge\""), "{}", follower.said());
     write_all_types(source);
     play(source, "DEL deleted retyped huge\nRENAME renamed new\nRPUSH retyped a\nPERSIST kept");
     arrives(target, "TTL kept", "-1");

@@ -301,9 +301,9 @@ fn what_cannot_be_imported_is_counted_and_named() {
          RPUSH a:jobs 1 => 1
          XADD events 1-1 f v => 1-1
          XGROUP CREATE events workers 0 => OK
-         SETRANGE huge 16777216 x => 16777217
          SELECT 3 => OK
-         SET elsewhere 3 => OK",
+         SET elsewhere 3 => OK
+         SELECT 0 => OK",
     );
     let [url, wrong] =
         ["s3cret", "mistyped"].map(|password| format!("redis://:{password}@{}", redis.address));
@@ -324,7 +324,8 @@ fn what_cannot_be_imported_is_counted_and_named() {
         3,
         &["1 key copied", "1 key: type list", "strong keyspace", "\"a:jobs\""],
     );
-    let texts = ["3 keys copied", "larger than 16 MiB: \"huge\"", "database 3"];
+    source.ask_bytes(&[b"RPUSH", b"huge", &vec![b'x'; (16 << 20) + 1]]).unwrap();
+    let texts = ["3 keys copied", "more than 16 MiB: \"huge\"", "database 3"];
     import(&url, node, &["--keyspace", "1"], 3, &texts);
     converse(&mut client(node, "1"), "XLEN events => 1\n DBSIZE => 3");
     import(&format!("{url}/3"), node, &[], 0, &["1 key copied"]);
