@@ -3,8 +3,8 @@
 //! The core decides; this crate performs. Read [`server`] first, which starts a node, then [`reactor`], the turn loop
 //! of the data path. [`resp`] and [`command`] are what clients speak, [`peer`] is what nodes speak, [`admin`] is HTTP
 //! for operators, and [`cli`] is the command line. All connections are a [`stream::Stream`], which [`certificates`] may
-//! encrypt; [`access`] has the users, [`budget`] the memory that clients share, [`pubsub`] their subscriptions, and
-//! [`tuning`] the settings that change while the node runs.
+//! encrypt; [`access`] has the users, [`budget`] the memory that clients share, [`pubsub`] their subscriptions,
+//! [`member_states`] what other nodes have told of themselves, and [`tuning`] the settings that change while the node runs.
 
 pub mod cli;
 pub mod server;
@@ -22,6 +22,7 @@ pub mod access;
 pub mod budget;
 pub mod certificates;
 pub mod feed;
+pub mod member_states;
 pub mod pubsub;
 mod reloads;
 pub mod tracking;

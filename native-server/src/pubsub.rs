@@ -4,15 +4,19 @@
 //! that has room. Nothing is stored or repeated. So a subscriber gets every message, in the order of its publisher, or it is
 //! [disconnected](Loss).
 //!
-//! `pubsub` knows no sockets and no other nodes.
+//! `pubsub` knows no sockets. Of other nodes it has only the numbers of their subscribers, in `remote`.
+
+mod remote;
+
+pub use remote::{Count, Counts, RemoteSubscribers};
 
 use crate::feed::{Demand, FeedState};
 use crate::tracking::Trackers;
 use bytes::Bytes;
 pub use kvorum_core::command::Publication;
 use kvorum_core::command::matching::{Matching, TooCostly};
-use std::collections::{BTreeSet, HashMap, VecDeque};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::{Duration, Instant};
 
@@ -48,6 +52,23 @@ impl Topic {
             _ => None,
         }
     }
+}
+
+/// Whether a channel, or each one that a pattern matches, is a channel of keyspace events.
+#[inline]
+fn is_of_events(name: &[u8]) -> bool {
+    name.starts_with(b"__keyspace@") || name.starts_with(b"__keyevent@")
+}
+
+/// What other members have to be told of this node's subscribers, all as of one moment.
+#[derive(Debug, Default)]
+pub struct Changes {
+    /// Since they were last taken, in order.
+    pub changed: Vec<Count>,
+    /// The count of each name, if that was asked for.
+    pub all: Vec<Count>,
+    /// How many names have subscribers.
+    pub name_count: u64,
 }
 
 /// A message in the inboxes of its subscribers. It is counted as long as one has it.
@@ -109,6 +130,8 @@ struct Subscriber {
     address: Address,
     since: Instant,
     inbox: Mutex<Inbox>,
+    /// Its names in the table that are not those of keyspace events. It changes under the table's lock.
+    message_name_count: AtomicUsize,
 }
 
 #[derive(Debug, Default)]
@@ -154,6 +177,8 @@ struct Table {
     all: Subscribers,
     /// Memory of all subscriptions.
     bytes: usize,
+    /// Set while other members are told of them.
+    changed: Option<Vec<Count>>,
 }
 
 impl Table {
@@ -189,6 +214,11 @@ impl Table {
     }
 }
 
+/// What a name adds to [`Subscriber::message_name_count`].
+fn message_names(topic: Topic, name: &[u8]) -> usize {
+    usize::from(topic == Topic::Shard || !is_of_events(name))
+}
+
 /// Gives back the memory of a map that is mostly empty, because nothing counts it any more.
 fn shrink<K: Eq + std::hash::Hash, V>(map: &mut HashMap<K, V>) {
     if map.len() < map.capacity() / 4 {
@@ -203,6 +233,12 @@ pub struct Channels {
     /// Memory of the messages in all inboxes.
     waiting_bytes: Arc<AtomicUsize>,
     bytes_max: usize,
+    /// Derived: `Table::changed` has any.
+    has_changes: AtomicBool,
+    /// A client has published to a channel of keyspace events, so the change feed is not their only source.
+    has_events_from_clients: AtomicBool,
+    /// The subscribers of the other members.
+    pub remote: RemoteSubscribers,
     /// Where keyspace events and invalidations come from.
     pub feed: Arc<FeedState>,
     /// The clients that get invalidations.
@@ -210,11 +246,21 @@ pub struct Channels {
 }
 
 impl Channels {
-    /// No subscriptions yet. They may take `bytes_max`, and the messages in inboxes about as much.
+    /// No subscriptions yet. They may take `bytes_max`, the messages in inboxes about as much, and the counts of other
+    /// members half of that.
     pub fn new(bytes_max: usize) -> Channels {
         let feed = Arc::<FeedState>::default();
         let trackers = Arc::new(Trackers::new(bytes_max, feed.clone()));
-        Channels { table: RwLock::default(), waiting_bytes: Arc::default(), bytes_max, feed, trackers }
+        Channels {
+            table: RwLock::default(),
+            waiting_bytes: Arc::default(),
+            bytes_max,
+            has_changes: AtomicBool::new(false),
+            has_events_from_clients: AtomicBool::new(false),
+            remote: RemoteSubscribers::new(bytes_max / 2),
+            feed,
+            trackers,
+        }
     }
     fn table(&self) -> RwLockReadGuard<'_, Table> {
         self.table.read().unwrap_or_else(PoisonError::into_inner)
@@ -249,14 +295,31 @@ impl Channels {
         }
         count
     }
-    /// How many subscribers a message would have now.
-    pub fn receiver_count(&self, publication: &Publication) -> u64 {
-        self.table().receivers(publication, |_| {}).count() as u64
+
+    /// The same for the message of a client of any node.
+    #[inline]
+    pub fn publish_from_client(&self, publication: &Publication, wake: impl FnMut(Address)) -> u64 {
+        if is_of_events(&publication.channel) {
+            self.has_events_from_clients.store(true, Ordering::Relaxed);
+        }
+        self.publish(publication, wake)
     }
+
+    /// How many subscribers a message would have now, with those of the other members that count.
+    pub fn receiver_count(&self, publication: &Publication) -> u64 {
+        let own_count = self.table().receivers(publication, |_| {}).count() as u64;
+        self.remote.add_receivers(publication, own_count)
+    }
+
     /// Messages that were published `age` ago or earlier may be lost. Disconnects who subscribed before then, and returns how many.
+    /// Clients that get only keyspace events stay, because the change feed proves that they miss none.
     pub fn on_gap(&self, age: Duration, mut wake: impl FnMut(Address)) -> usize {
-        let table = self.table();
-        let affected = table.all.values().filter(|it| it.since.elapsed() >= age && it.inbox().loss.is_none());
+        let (table, spares) = (self.table(), !self.has_events_from_clients.load(Ordering::Relaxed));
+        let is_affected = |it: &&Arc<Subscriber>| {
+            let is_spared = spares && it.message_name_count.load(Ordering::Relaxed) == 0;
+            !is_spared && it.since.elapsed() >= age && it.inbox().loss.is_none()
+        };
+        let affected = table.all.values().filter(is_affected);
         let disconnect = |subscriber: &Arc<Subscriber>| {
             subscriber.inbox().loss.get_or_insert(Loss::Gap);
             wake(subscriber.address);
@@ -281,6 +344,54 @@ impl Channels {
             None => names.iter().map(count).collect(),
         }
     }
+
+    /// The same with the subscribers of the other members that count.
+    pub fn cluster_counts(&self, topic: Topic, only: Option<&[Bytes]>) -> BTreeMap<Bytes, u64> {
+        let mut counts = self.counts(topic, only).into_iter().collect();
+        self.remote.add_counts(topic, only, &mut counts);
+        counts
+    }
+
+    /// Whether [`Channels::take_changes`] would return any.
+    #[inline]
+    pub fn has_changes(&self) -> bool {
+        self.has_changes.load(Ordering::Relaxed)
+    }
+
+    /// Takes the changes of counts. They are recorded from the first call on, until [`Channels::stop_recording`].
+    pub fn take_changes(&self, with_all: bool) -> Changes {
+        self.change(|table| {
+            self.has_changes.store(false, Ordering::Relaxed);
+            let mut all = Vec::new();
+            for (topic, names) in Topic::ALL.into_iter().zip(&table.names).filter(|_| with_all) {
+                let count = |(name, all): (&Bytes, &Subscribers)| Count {
+                    topic,
+                    name: name.clone(),
+                    subscribers: all.len() as u32,
+                };
+                all.extend(names.iter().map(count));
+            }
+            let name_count = table.names.iter().map(|names| names.len() as u64).sum();
+            Changes { changed: table.changed.replace(Vec::new()).unwrap_or_default(), all, name_count }
+        })
+    }
+
+    /// Nobody takes the changes any more.
+    pub fn stop_recording(&self) {
+        self.change(|table| {
+            table.changed = None;
+            self.has_changes.store(false, Ordering::Relaxed);
+        });
+    }
+
+    fn record(&self, table: &mut Table, topic: Topic, name: &Bytes) {
+        if let Some(changed) = &mut table.changed {
+            let subscribers = table.names[topic as usize].get(name).map_or(0, |all| all.len() as u32);
+            changed.push(Count { topic, name: name.clone(), subscribers });
+            self.has_changes.store(true, Ordering::Relaxed);
+        }
+    }
+
     /// How many names have subscribers.
     pub fn name_count(&self, topic: Topic) -> usize {
         self.table().names[topic as usize].len()
@@ -301,7 +412,12 @@ pub struct Subscriptions {
 impl Subscriptions {
     /// None yet.
     pub fn new(channels: Arc<Channels>, address: Address) -> Subscriptions {
-        let subscriber = Arc::new(Subscriber { address, since: Instant::now(), inbox: Mutex::default() });
+        let subscriber = Arc::new(Subscriber {
+            address,
+            since: Instant::now(),
+            inbox: Mutex::default(),
+            message_name_count: AtomicUsize::new(0),
+        });
         channels.change(|table| table.all.insert(address.id, subscriber.clone()));
         Subscriptions { channels, subscriber, names: Default::default(), undo: None }
     }
@@ -323,11 +439,14 @@ impl Subscriptions {
         self.channels.change(|table| {
             let entry = table.names[topic as usize].entry(Bytes::copy_from_slice(name));
             // All share the table's copy, which may outlive its first subscriber.
-            self.names[topic as usize].insert(entry.key().clone());
-            self.undo.iter_mut().for_each(|undo| undo.push((topic, entry.key().clone(), true)));
+            let name = entry.key().clone();
+            self.names[topic as usize].insert(name.clone());
+            self.undo.iter_mut().for_each(|undo| undo.push((topic, name.clone(), true)));
             if entry.or_default().insert(self.subscriber.address.id, self.subscriber.clone()).is_none() {
                 table.bytes += name.len() + SUBSCRIPTION_BYTES;
-                topic.demand(name).into_iter().for_each(|demand| self.channels.feed.hold(demand));
+                topic.demand(&name).into_iter().for_each(|demand| self.channels.feed.hold(demand));
+                self.subscriber.message_name_count.fetch_add(message_names(topic, &name), Ordering::Relaxed);
+                self.channels.record(table, topic, &name);
             }
         });
     }
@@ -335,17 +454,18 @@ impl Subscriptions {
     pub fn remove(&mut self, topic: Topic, name: &[u8]) {
         match (self.names[topic as usize].take(name), &mut self.undo) {
             (Some(name), Some(undo)) => undo.push((topic, name, false)),
-            (Some(_), None) => self.leave_table(topic, name),
+            (Some(name), None) => self.leave_table(topic, &name),
             (None, _) => {}
         }
     }
-    fn leave_table(&self, topic: Topic, name: &[u8]) {
+    fn leave_table(&self, topic: Topic, name: &Bytes) {
         self.channels.change(|table| {
             let names = &mut table.names[topic as usize];
             let Some(all) = names.get_mut(name) else { return };
             if all.remove(&self.subscriber.address.id).is_some() {
                 table.bytes -= name.len() + SUBSCRIPTION_BYTES;
                 topic.demand(name).into_iter().for_each(|demand| self.channels.feed.release(demand));
+                self.subscriber.message_name_count.fetch_sub(message_names(topic, name), Ordering::Relaxed);
             }
             if all.is_empty() {
                 names.remove(name);
@@ -353,6 +473,7 @@ impl Subscriptions {
             } else {
                 shrink(all);
             }
+            self.channels.record(table, topic, name);
         });
     }
     /// Later changes can be taken back. No message is lost either way.
@@ -452,6 +573,20 @@ mod tests {
             assert!(fast.take().is_some());
         }
         assert_eq!((slow.loss(), slow.next_bytes(), fast.loss()), (Some(Loss::Overflow), None, None));
+    }
+
+    #[test]
+    fn a_gap_spares_the_listeners_of_events_until_a_client_publishes_there() {
+        let channels = Arc::new(Channels::new(1 << 20));
+        let [events, mut both] =
+            [0, 1].map(|id| subscribe(&channels, id, Topic::Pattern, "__keyevent@0__:*"));
+        both.add(Topic::Channel, b"news");
+        channels.on_gap(Duration::ZERO, |_| {});
+        assert_eq!((events.loss(), both.loss()), (None, Some(Loss::Gap)));
+        channels
+            .publish_from_client(&Publication { channel: "__keyspace@0__:k".into(), ..message(1) }, |_| {});
+        channels.on_gap(Duration::ZERO, |_| {});
+        assert_eq!(events.loss(), Some(Loss::Gap));
     }
 
     #[test]

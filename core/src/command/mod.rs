@@ -26,7 +26,10 @@ mod keyspace;
 
 mod transaction;
 
-pub use answer::{Answer, Moment, in_protocol, is_unacknowledged, refusal_message, refuse, reply_bytes};
+pub use answer::{
+    Answer, Moment, encode as encode_response, in_protocol, is_unacknowledged, refusal_message, refuse,
+    reply_bytes,
+};
 pub use args::{Args, OwnedArgs};
 pub use error::{
     CommandError, err, integer, is, no_member, not_in_transaction, syntax, unknown_command,

@@ -1,4 +1,4 @@
-//! Serves the [`AdminCall`]s of Redis clients: slow password checks, counts of subscribers, waits for the change feed, and changes of the
+//! Serves the [`AdminCall`]s of Redis clients: slow password checks, counts of subscribers, lists of clients, waits for the change feed, and changes of the
 //! cluster's users and keyspace events.
 //!
 //! A change is a compare-and-set of the users in the topology. If another node's change is decided first, this one is
@@ -6,7 +6,7 @@
 
 use super::kv::bad;
 use super::spread::{WAIT_MAX, confirm};
-use super::{Admin, problem, subscribers};
+use super::{Admin, named_clients, problem, subscribers};
 use crate::access::{Actor, Change, User, Users, random};
 use crate::command::rights::no_member;
 use crate::command::{AdminCall, AdminCallDone, CommandError};
@@ -45,6 +45,9 @@ pub async fn serve(admin: Admin, mut calls: UnboundedReceiver<(Caller, AdminCall
                 AdminCall::CountSubscribers(census) => {
                     let counts = subscribers::count_all(&admin, &census).await;
                     AdminCallDone::Counted(census, counts)
+                }
+                AdminCall::ListClients(command) => {
+                    AdminCallDone::Listed(command, named_clients::of_others(&admin).await)
                 }
                 AdminCall::SetKeyspaceEvents(classes) => set_events(&admin, classes)
                     .await

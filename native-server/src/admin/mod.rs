@@ -14,6 +14,7 @@ mod history;
 mod hot_keys;
 mod keyspaces;
 mod metrics;
+mod named_clients;
 mod problems;
 mod refill;
 mod sizes;
@@ -216,6 +217,7 @@ fn router(admin: Admin) -> Router {
         .route("/compaction", get(compaction::state).post(compaction::begin))
         .route("/clock", get(clock::plan).post(clock::confirm))
         .route("/subscribers", get(subscribers::subscribers))
+        .route("/clients", get(named_clients::clients))
         .route("/loss", get(loss::plan).post(loss::accept))
         .route("/loss/journals", get(loss::journals))
         .route("/keyspace", get(keyspaces::plan).post(keyspaces::begin))

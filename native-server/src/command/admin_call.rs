@@ -2,11 +2,11 @@
 //! The admin thread does it. Meanwhile no further command of that client is read.
 
 use super::arguments::CommandError;
+use super::census::Census;
+use super::client::ListedClient;
 use crate::access::{Actor, Change, Credentials, Login, LoginError};
-use crate::pubsub::Topic;
-use crate::resp::{OwnedArgs, Protocol, Replies};
+use crate::resp::{OwnedArgs, Protocol};
 use bytes::Bytes;
-use kvorum_core::command::matching::{Matching, TOO_COSTLY};
 use kvorum_core::value::EventClasses;
 use std::collections::BTreeMap;
 
@@ -19,6 +19,8 @@ pub enum AdminCall {
     ChangeUsers(Actor, Change),
     /// Ask all members for their subscribers.
     CountSubscribers(Census),
+    /// Ask all members for their named clients, for this `CLIENT LIST`.
+    ListClients(OwnedArgs),
     /// Have the cluster decide this `notify-keyspace-events`.
     SetKeyspaceEvents(EventClasses),
     /// Have the node follow changes, because this command needs that.
@@ -36,6 +38,8 @@ pub enum AdminCallDone {
     Deleted(usize),
     /// So many clients subscribe to each name.
     Counted(Census, BTreeMap<Bytes, u64>),
+    /// The other members have these named clients.
+    Listed(OwnedArgs, Vec<ListedClient>),
     /// The node follows changes, or the wait for that is over. The command is planned again.
     Awaited(OwnedArgs),
     /// The change was not done, or its outcome is unknown.
@@ -47,47 +51,4 @@ pub enum AdminCallDone {
 pub struct Hello {
     pub(super) protocol: Protocol,
     pub(super) name: Option<String>,
-}
-
-/// What `PUBSUB` asks of every member.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Census {
-    /// The names that have subscribers and match a pattern.
-    Names(Topic, Option<Bytes>),
-    /// The number of subscribers of each of these.
-    Subscribers(Topic, Vec<Bytes>),
-    /// The number of patterns.
-    PatternCount,
-}
-
-impl Census {
-    /// What it is about: a topic, and the only names that matter.
-    pub fn subject(&self) -> (Topic, Option<&[Bytes]>) {
-        match self {
-            Census::Names(topic, _) => (*topic, None),
-            Census::Subscribers(topic, names) => (*topic, Some(names)),
-            Census::PatternCount => (Topic::Pattern, None),
-        }
-    }
-    /// Answers it, given the number of subscribers of each name.
-    pub(super) fn encode(&self, counts: &BTreeMap<Bytes, u64>, out: &mut Replies<'_>) {
-        match self {
-            Census::Names(_, pattern) => {
-                let pattern = pattern.as_deref().unwrap_or(b"*");
-                let Ok(names) = Matching::default().filter(pattern, counts.keys(), |name| name) else {
-                    return out.error("ERR", TOO_COSTLY);
-                };
-                out.array(names.len());
-                names.iter().for_each(|name| out.bulk(name));
-            }
-            Census::Subscribers(_, names) => {
-                out.array(2 * names.len());
-                for name in names {
-                    out.bulk(name);
-                    out.integer(counts.get(name).map_or(0, |count| *count as i64));
-                }
-            }
-            Census::PatternCount => out.integer(counts.len() as i64),
-        }
-    }
 }

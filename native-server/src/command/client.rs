@@ -4,7 +4,8 @@ use super::table::Row;
 use crate::access::Actor;
 use crate::pubsub::Address;
 use crate::resp::Protocol;
-use kvorum_core::base::{KeyspaceId, Micros};
+use kvorum_core::base::{KeyspaceId, MemberId, Micros};
+use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 use std::num::NonZeroU16;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
@@ -34,6 +35,17 @@ pub struct ClientInfo {
     moved_bytes: [AtomicU64; 2],
     /// Its command waits for elements.
     is_blocked: AtomicBool,
+}
+
+/// A client of another node, for `CLIENT LIST`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ListedClient {
+    /// Unlike that of any client of the node that asks.
+    pub id: u64,
+    /// Whether it subscribes to anything.
+    pub is_subscriber: bool,
+    /// Without a line end.
+    pub line: String,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -149,8 +161,20 @@ impl ClientInfo {
     pub fn set_keyspace(&self, keyspace: KeyspaceId) {
         self.with(|names| names.keyspace = keyspace.0);
     }
+
+    /// As other nodes list it. Its id has its member in the high bits, so that `CLIENT KILL` there hits nobody else.
+    pub fn listed(&self, member: MemberId, node_name: &str, now_us: u64) -> ListedClient {
+        let id = self.id + ((u64::from(member.0) + 1) << 36);
+        let line = format!("{} node={node_name}", self.line_with(id, now_us));
+        ListedClient { id, is_subscriber: self.is_subscriber(), line }
+    }
+
     /// As `CLIENT LIST` shows it.
     pub fn line(&self, now_us: u64) -> String {
+        self.line_with(self.id, now_us)
+    }
+
+    fn line_with(&self, id: u64, now_us: u64) -> String {
         let age = self.since.elapsed().as_secs();
         let idle = (now_us.saturating_sub(self.last_at_us.load(Ordering::Relaxed)) / 1_000_000).min(age);
         let command = NonZeroU16::new(self.last_command.load(Ordering::Relaxed))
@@ -172,10 +196,10 @@ impl ClientInfo {
         let flags: String = flags.into_iter().filter_map(|(flag, is_set)| is_set.then_some(flag)).collect();
         let flags = if flags.is_empty() { "N" } else { &flags };
         format!(
-            "id={} addr={} laddr={} fd=0 name={name} age={age} idle={idle} flags={flags} db={keyspace} sub={sub} psub={psub} ssub={ssub} multi=-1 \
+            "id={id} addr={} laddr={} fd=0 name={name} age={age} idle={idle} flags={flags} db={keyspace} sub={sub} psub={psub} ssub={ssub} multi=-1 \
              watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} \
              user={user} redir={redirect} resp={resp} lib-name={library} lib-ver={library_version} tot-net-in={received} tot-net-out={sent}",
-            self.id, self.addr, self.laddr,
+            self.addr, self.laddr,
         )
     }
 }

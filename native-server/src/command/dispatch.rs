@@ -1,15 +1,15 @@
 //! Where the data thread comes in with a command, and with the end of an admin call.
 
-use super::admin_call::AdminCallDone;
+use super::admin_call::{AdminCall, AdminCallDone};
 use super::node::NodeFacts;
 use super::plan::Plan;
 use super::session::Session;
 use super::table::{CommandId, Verb, find};
-use super::{login, route, sentinel, tracking, transaction};
-use crate::resp::{Args, Replies};
+use super::{local, login, route, sentinel, tracking, transaction};
+use crate::resp::{Args, OwnedArgs, Replies};
 use bytes::Bytes;
 use kvorum_core::base::Micros;
-use kvorum_core::command::Answer;
+use kvorum_core::command::{Answer, encode_response, is};
 use kvorum_core::data::{Expiry, Op};
 
 const NO_FEED: &str =
@@ -35,6 +35,10 @@ pub fn plan(
         _ => route::admit(spec, args, session, node).and_then(|spec| match spec.verb {
             Verb::Multi | Verb::Exec | Verb::Discard | Verb::Watch | Verb::Unwatch => {
                 transaction::plan(spec.verb, args, session, node, now_ms, out)
+            }
+            // A transaction cannot wait for the other members, and lists only the clients of this node.
+            Verb::Client if is(args.get(1), "list") && node.is_one_server() => {
+                Ok(Plan::Wait(Box::new(AdminCall::ListClients(OwnedArgs::of(args)))))
             }
             _ => route::plan(spec, args, session, node, now_ms, out),
         }),
@@ -86,7 +90,12 @@ impl AdminCallDone {
             }
             AdminCallDone::Set => out.ok(),
             AdminCallDone::Deleted(count) => out.integer(count as i64),
-            AdminCallDone::Counted(census, counts) => census.encode(&counts, out),
+            AdminCallDone::Counted(census, counts) => encode_response(&census.answer(&counts), out),
+            AdminCallDone::Listed(command, others) => {
+                if let Err(error) = local::list_clients(command.as_args(), node, others, out) {
+                    out.error(error.code, &error.message);
+                }
+            }
             AdminCallDone::Failed(error) => out.error(error.code, &error.message),
         }
         Plan::Answered

@@ -4,7 +4,7 @@ use super::arguments::{CommandError, err, integer, is, syntax, unknown_subcomman
 use super::node::NodeFacts;
 use super::plan::Plan;
 use super::scope::scope_of;
-use super::script::{COMPILED_BYTES_IN_PLACE, Invocation, LocalRun, Scripts, check, compilation_of};
+use super::script::{COMPILED_BYTES_IN_PLACE, Invocation, LocalRun, Script, Scripts, check, compilation_of};
 use super::session::Session;
 use super::table::{Spec, Verb};
 use crate::resp::{Args, Replies};
@@ -16,7 +16,7 @@ use kvorum_core::value::Command;
 pub fn plan(
     spec: &'static Spec,
     args: Args<'_>,
-    session: &Session,
+    session: &mut Session,
     node: &dyn NodeFacts,
     now_ms: u64,
     out: &mut Replies<'_>,
@@ -24,7 +24,7 @@ pub fn plan(
     let scripts = Scripts::of_process();
     if spec.verb == Verb::Script {
         if is(args.get(1), "load") && args.len() == 3 {
-            return load(args.get(2), scripts, local_run(None, session, node, now_ms), out);
+            return load(args.get(2), session, node, now_ms, out);
         }
         scripts_command(spec, args, scripts, out)?;
         return Ok(Plan::Answered);
@@ -72,19 +72,31 @@ fn local_run(
 /// `SCRIPT LOAD`. A long text may take seconds to compile, so a worker thread tells whether it is a script.
 fn load(
     text: &[u8],
-    scripts: &Scripts,
-    local: Box<dyn LocalScript>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
+    let scripts = Scripts::of_process();
     let script = scripts.load(text, false)?;
     script.is_read_only()?;
     if text.len() > COMPILED_BYTES_IN_PLACE {
+        share(&script, session, node);
         let step = OneStep::of(Command::Script(Box::new(compilation_of(&script, false))));
-        return Ok(Plan::Run(Task::of_step(step.run_by(Some(local)))));
+        return Ok(Plan::Run(Task::of_step(step.run_by(Some(local_run(None, session, node, now_ms))))));
     }
     check(&script).map_err(|why| err(why.trim_start_matches("ERR ").to_owned()))?;
     out.bulk(scripts.load(text, true)?.name.as_bytes());
+    share(&script, session, node);
     Ok(Plan::Answered)
+}
+
+/// Has the other nodes get a script before its `SCRIPT LOAD` is answered.
+fn share(script: &Script, session: &mut Session, node: &dyn NodeFacts) {
+    if node.is_one_server() {
+        Scripts::of_process().share(script);
+        session.awaits_members = true;
+    }
 }
 
 /// `SCRIPT LOAD` at `EXEC`, where the transaction's texts have `total_bytes` with this one. What is too much
@@ -93,17 +105,17 @@ fn load(
 pub fn load_in_transaction(
     text: &[u8],
     total_bytes: usize,
-    session: &Session,
+    session: &mut Session,
     node: &dyn NodeFacts,
     now_ms: u64,
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
-    let (scripts, local) = (Scripts::of_process(), local_run(None, session, node, now_ms));
     if total_bytes <= COMPILED_BYTES_IN_PLACE {
-        return load(text, scripts, local, out);
+        return load(text, session, node, now_ms, out);
     }
-    let script = scripts.load(text, true)?;
+    let (script, local) = (Scripts::of_process().load(text, true)?, local_run(None, session, node, now_ms));
     script.is_read_only()?;
+    share(&script, session, node);
     let step = OneStep::of(Command::Script(Box::new(compilation_of(&script, true))));
     Ok(Plan::Run(Task::of_step(step.run_by(Some(local)))))
 }

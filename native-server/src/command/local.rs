@@ -9,7 +9,7 @@ mod help;
 mod info;
 mod server_info;
 
-pub(super) use client::client_name;
+pub(super) use client::{client_name, list_clients};
 pub use cluster::new_lineage;
 pub(super) use info::is_section_wanted;
 pub(super) use server_info::REDIS_VERSION;

@@ -36,6 +36,8 @@ mod scope;
 
 mod messages;
 
+mod census;
+
 pub mod rights;
 
 pub mod local;
@@ -63,9 +65,10 @@ mod sentinel;
 
 mod dispatch;
 
-pub use admin_call::{AdminCall, AdminCallDone, Census};
+pub use admin_call::{AdminCall, AdminCallDone};
 pub use arguments::CommandError;
-pub use client::ClientInfo;
+pub use census::Census;
+pub use client::{ClientInfo, ListedClient};
 pub use copies::is_wait;
 pub use dispatch::{plan, plan_plain};
 pub use hot_keys::{HotKeys, Sampler};

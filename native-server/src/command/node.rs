@@ -8,6 +8,7 @@ use super::table::Row;
 use crate::access::Access;
 use crate::budget::Budget;
 use crate::certificates::Certificates;
+use crate::member_states::{MemberStates, is_one_server};
 use crate::pubsub::{Address, Channels};
 use crate::tuning::Tuning;
 use kvorum_core::base::KeyspaceId;
@@ -54,6 +55,8 @@ pub struct NodeSettings {
     pub monitors: Arc<Monitors>,
     /// What its clients subscribe to.
     pub channels: Arc<Channels>,
+    /// What the other members have told of themselves.
+    pub members: Arc<MemberStates>,
     /// After so long the others go on without a member that is down; `None`: never.
     pub away_max: Option<std::time::Duration>,
     /// Budget of memtables and block caches.
@@ -88,6 +91,8 @@ impl NodeSettings {
 pub struct Sentinel {
     /// `--sentinel-name`.
     pub name: String,
+    /// Where clients are told to reach it: host:port.
+    pub address: String,
     /// What its clients subscribe to. `PUBLISH` does not reach them, so no user can send them elsewhere.
     pub channels: Arc<Channels>,
 }
@@ -157,6 +162,10 @@ pub trait NodeFacts {
     /// Whether clients are told that this is one Redis, and no cluster.
     fn is_standalone(&self) -> bool {
         self.view().map_or(self.settings().starts_standalone, |view| view.extension.settings.standalone)
+    }
+    /// Whether it has other members, which are told of its subscribers and scripts.
+    fn is_one_server(&self) -> bool {
+        self.view().is_some_and(|view| is_one_server(view))
     }
     /// Why clients should use another node, if they should.
     fn why_unavailable(&self) -> Option<&'static str>;

@@ -3,8 +3,9 @@
 //! `PUBLISH` is a task that asks nothing, so it waits for the commands before it: a subscriber sees what those have written. In a
 //! transaction or a script it goes out when that is done.
 
-use super::admin_call::{AdminCall, Census};
-use super::arguments::{CommandError, arity_of, err, no_member, unknown_subcommand};
+use super::admin_call::AdminCall;
+use super::arguments::{CommandError, err, no_member};
+use super::census::Census;
 use super::messages::{check_name, publication_of};
 use super::node::NodeFacts;
 use super::notifications;
@@ -15,7 +16,7 @@ use crate::pubsub::{NAME_BYTES_MAX, Subscriptions, Topic};
 use crate::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::command::matching;
-use kvorum_core::command::{Task, TaskKind};
+use kvorum_core::command::{Task, TaskKind, encode_response};
 
 /// Refuses what a subscriber may not send in RESP2, where it could not tell an answer from a message.
 pub fn check_subscribed(spec: &Spec, args: Args<'_>) -> Result<(), CommandError> {
@@ -54,12 +55,13 @@ pub fn plan(
         Verb::PUnsubscribe => unsubscribe(spec, Topic::Pattern, args, session, out),
         Verb::SUnsubscribe => unsubscribe(spec, Topic::Shard, args, session, out),
         _ => {
-            let census = census_of(spec, args)?;
-            if view.topology.members.len() > 1 && !session.multi.is_open() {
+            let (census, channels) = (Census::parse(spec, args)?, &node.settings().channels);
+            let knows_all =
+                view.topology.members.len() == 1 || (node.is_one_server() && channels.remote.is_complete());
+            if !knows_all && !session.multi.is_open() {
                 return Ok(Plan::Wait(Box::new(AdminCall::CountSubscribers(census))));
             }
-            let (topic, only) = census.subject();
-            census.encode(&node.settings().channels.counts(topic, only).into_iter().collect(), out);
+            encode_response(&census.answer(&census.known_counts(channels)), out);
             return Ok(Plan::Answered);
         }
     }
@@ -67,6 +69,7 @@ pub fn plan(
     if !session.is_sentinel() && matches!(notifications::prepare(spec, args, node), Ok(Some(_))) {
         node.kill(&session.info);
     }
+    session.awaits_members |= !session.is_sentinel() && node.is_one_server();
     Ok(Plan::Pushed)
 }
 
@@ -75,19 +78,6 @@ pub fn begin_subscribing(session: &mut Session, node: &dyn NodeFacts) {
     let address = session.info.address;
     let new = || Box::new(Subscriptions::new(node.settings().channels.clone(), address));
     session.change_subscriptions(|all| all.get_or_insert_with(new).begin());
-}
-
-fn census_of(spec: &Spec, args: Args<'_>) -> Result<Census, CommandError> {
-    let word = spec.description_for(args.get(1)).name.strip_prefix("pubsub|");
-    let word = word.ok_or_else(|| unknown_subcommand(spec, args))?;
-    let topic = if word.starts_with("shard") { Topic::Shard } else { Topic::Channel };
-    let mut names = args.from(2).iter().map(Bytes::copy_from_slice);
-    match (word.trim_start_matches("shard"), args.len()) {
-        ("channels", 2 | 3) => Ok(Census::Names(topic, names.next())),
-        ("numsub", _) => Ok(Census::Subscribers(topic, names.collect())),
-        ("numpat", 2) => Ok(Census::PatternCount),
-        _ => Err(arity_of(spec, word)),
-    }
 }
 
 fn subscribe(

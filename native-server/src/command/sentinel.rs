@@ -1,7 +1,8 @@
 //! The commands of the Sentinel port, through which clients of a single Redis find a node that can serve them.
 //!
-//! Any node serves any key, so nothing is elected: a node names itself as the master, or nobody. It lists no replicas and no other
-//! Sentinels. Every user that has logged in may ask, whatever its rights.
+//! Any node serves any key, so nothing is elected. With `--mode redis` all nodes name the same master: the lowest member that serves
+//! and has this port. In other modes a node names itself, which spreads the load. One that cannot serve names nobody. A node lists
+//! the other Sentinels, and no replicas. Every user that has logged in may ask, whatever its rights.
 
 use super::arguments::{CommandError, err, is, unknown_command};
 use super::local::{self, REDIS_VERSION};
@@ -10,20 +11,25 @@ use super::plan::Plan;
 use super::session::Session;
 use super::table::{Spec, Verb};
 use super::{login, pubsub, rights, route};
+use crate::member_states::{SentinelPort, is_reachable};
 use crate::pubsub::{Publication, Topic};
 use crate::resp::{Args, Replies};
+use kvorum_core::ring::Member;
+use std::net::IpAddr;
 
 /// Most subscriptions of a connection, and the longest name. Sentinel's events are fewer and shorter.
 const SUBSCRIPTION_COUNT_MAX: usize = 64;
 const CHANNEL_BYTES_MAX: usize = 64;
 
-const HELP: [&str; 9] = [
+const HELP: [&str; 11] = [
     "SENTINEL <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GET-MASTER-ADDR-BY-NAME <name> | MASTER <name> | MASTERS",
-    "    Name this node, if it is ready and reaches a majority.",
+    "    Name a node that serves, if this one is ready and reaches a majority.",
     "CKQUORUM <name>",
     "    Say whether it does, or why not.",
-    "REPLICAS <name> | SENTINELS <name>",
+    "SENTINELS <name>",
+    "    List the Sentinel ports of the other nodes.",
+    "REPLICAS <name>",
     "    Return an empty list.",
     "MYID",
     "    Return the id of this node.",
@@ -105,52 +111,68 @@ fn discover(
         return Err(err(format!("wrong number of arguments for 'sentinel|{word}' command")));
     }
     let is_known = args.get(2) == sentinel.name.as_bytes();
-    match (word.as_str(), node.why_unavailable()) {
+    let master = node.why_unavailable().map_or_else(|| Ok(sentinel.master(node, true)), Err);
+    match (word.as_str(), master) {
         ("help", _) => {
             out.array(HELP.len());
             HELP.iter().for_each(|line| out.simple(line));
         }
-        ("myid", _) => out.bulk(run_id(node).as_bytes()),
-        ("masters", Some(_)) => out.array(0),
-        ("masters", None) => {
+        ("myid", _) => out.bulk(run_id(node.settings().store()).as_bytes()),
+        ("masters", Ok(Some(master))) => {
             out.array(1);
-            describe(sentinel, node, out);
+            describe(sentinel, &master, node, out);
         }
-        ("get-master-addr-by-name", None) if is_known => {
+        ("masters", _) => out.array(0),
+        ("get-master-addr-by-name", Ok(Some(master))) if is_known => {
             out.array(2);
-            host_and_port(&node.settings().listen).iter().for_each(|part| out.bulk(part.as_bytes()));
+            host_and_port(&master.address).iter().for_each(|part| out.bulk(part.as_bytes()));
         }
         ("get-master-addr-by-name", _) => out.null_array(),
         _ if !is_known => return Err(err("No such master with that name")),
-        ("master" | "ckquorum", Some(why)) => {
+        ("master" | "ckquorum", Err(why)) => {
             return Err(CommandError {
                 code: "NOQUORUM",
                 message: format!("ask another node: {why}").into(),
             });
         }
-        ("master", None) => describe(sentinel, node, out),
-        ("ckquorum", None) => out.simple("OK this node is ready and reaches a majority"),
+        ("master", Ok(Some(master))) => describe(sentinel, &master, node, out),
+        ("ckquorum", Ok(_)) => out.simple("OK this node is ready and reaches a majority"),
+        ("sentinels", _) => {
+            let others = sentinel.others(node);
+            out.array(others.len());
+            others.iter().for_each(|other| describe_other(other, out));
+        }
         _ => out.array(0),
     }
     Ok(())
 }
 
-fn describe(sentinel: &Sentinel, node: &dyn NodeFacts, out: &mut Replies<'_>) {
-    let [host, port] = host_and_port(&node.settings().listen);
+fn describe(sentinel: &Sentinel, master: &Master, node: &dyn NodeFacts, out: &mut Replies<'_>) {
+    let [host, port] = host_and_port(&master.address);
     let (epoch, member_count) =
         node.view().map_or((0, 0), |view| (view.topology.epoch.0, view.topology.members.len()));
     let fields = [
         ["name", &sentinel.name],
         ["ip", host],
         ["port", port],
-        ["runid", &run_id(node)],
+        ["runid", &run_id(master.store)],
         ["flags", "master"],
         ["role-reported", "master"],
         ["config-epoch", &epoch.to_string()],
         ["num-slaves", "0"],
-        ["num-other-sentinels", "0"],
+        ["num-other-sentinels", &sentinel.others(node).len().to_string()],
         ["quorum", &(member_count / 2 + 1).to_string()],
     ];
+    encode_fields(&fields, out);
+}
+
+fn describe_other(Other { member, port, is_up }: &Other<'_>, out: &mut Replies<'_>) {
+    let ([host, port], id) = (host_and_port(&port.address), run_id(member.store));
+    let flags = if *is_up { "sentinel" } else { "s_down,sentinel,disconnected" };
+    encode_fields(&[["name", &id], ["ip", host], ["port", port], ["runid", &id], ["flags", flags]], out);
+}
+
+fn encode_fields(fields: &[[&str; 2]], out: &mut Replies<'_>) {
     out.map(fields.len());
     fields.as_flattened().iter().for_each(|text| out.bulk(text.as_bytes()));
 }
@@ -158,22 +180,24 @@ fn describe(sentinel: &Sentinel, node: &dyn NodeFacts, out: &mut Replies<'_>) {
 fn info(sentinel: &Sentinel, wanted: Args<'_>, session: &Session, node: &dyn NodeFacts) -> String {
     let server = format!(
         "# Server\r\nredis_version:{REDIS_VERSION}\r\nredis_mode:sentinel\r\nrun_id:{}\r\ntcp_port:{}\r\n",
-        run_id(node),
+        run_id(node.settings().store()),
         session.info.laddr.port(),
     );
+    let master = node.why_unavailable().is_none().then(|| sentinel.master(node, true)).flatten();
     let master = format!(
-        "# Sentinel\r\nsentinel_masters:1\r\nmaster0:name={},status={},address={},slaves=0,sentinels=1\r\n",
+        "# Sentinel\r\nsentinel_masters:1\r\nmaster0:name={},status={},address={},slaves=0,sentinels={}\r\n",
         sentinel.name,
-        if node.why_unavailable().is_none() { "ok" } else { "odown" },
-        node.settings().listen,
+        if master.is_some() { "ok" } else { "odown" },
+        master.as_ref().map_or(&node.settings().listen, |master| &master.address),
+        sentinel.others(node).len() + 1,
     );
     let sections = [("server", server), ("sentinel", master)].into_iter();
     let chosen = sections.filter(|(section, _)| local::is_section_wanted(section, wanted));
     chosen.map(|(_, text)| text).collect::<Vec<_>>().join("\r\n")
 }
 
-fn run_id(node: &dyn NodeFacts) -> String {
-    format!("{:040x}", node.settings().store())
+fn run_id(store: u64) -> String {
+    format!("{store:040x}")
 }
 
 fn host_and_port(address: &str) -> [&str; 2] {
@@ -181,7 +205,54 @@ fn host_and_port(address: &str) -> [&str; 2] {
     [host.trim_matches(['[', ']']), port]
 }
 
+/// Whether a client of this node can use an address of another member. It cannot if that is the loopback address of another machine.
+fn is_usable(address: &str, member: &Member, node: &dyn NodeFacts) -> bool {
+    let is_loopback =
+        |host: &str| host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+    let [host, peer, own_peer] =
+        [address, &member.peer, &node.settings().peer].map(|it| host_and_port(it)[0]);
+    !is_loopback(host) || is_loopback(peer) || peer == own_peer
+}
+
+/// The node that clients are sent to.
+#[derive(Debug)]
+pub struct Master {
+    /// Its port for clients.
+    pub address: String,
+    store: u64,
+}
+
+/// The Sentinel port of another member.
+struct Other<'a> {
+    member: &'a Member,
+    port: SentinelPort,
+    is_up: bool,
+}
+
 impl Sentinel {
+    /// The other Sentinels of this master's name, in the order of their members.
+    fn others<'a>(&self, node: &'a dyn NodeFacts) -> Vec<Other<'a>> {
+        let other = |(id, port): (_, SentinelPort)| {
+            let (view, member) = node.view().and_then(|view| Some((view, view.topology.member(id)?)))?;
+            let is_listed = port.name == self.name && is_usable(&port.address, member, node);
+            is_listed.then(|| Other { member, port, is_up: is_reachable(view, id) })
+        };
+        node.settings().members.sentinels().into_iter().filter_map(other).collect()
+    }
+
+    /// Chooses the master. `serves` says whether this node could be it.
+    pub fn master(&self, node: &dyn NodeFacts, serves: bool) -> Option<Master> {
+        let (view, settings) = (node.view()?, node.settings());
+        let is_fit = |other: &Other<'_>| {
+            other.is_up && other.port.serves && is_usable(&other.member.listen, other.member, node)
+        };
+        let lowest = node.is_one_server().then(|| self.others(node).into_iter().find(is_fit)).flatten();
+        match lowest.map(|other| other.member).filter(|member| !serves || member.id < view.me) {
+            Some(member) => Some(Master { address: member.listen.clone(), store: member.store }),
+            None => serves.then(|| Master { address: settings.listen.clone(), store: settings.store() }),
+        }
+    }
+
     /// The event that sends clients from one address to another.
     pub fn switch_event(&self, from: &str, to: &str) -> Publication {
         let [from, to] = [from, to].map(|address| host_and_port(address).join(" "));

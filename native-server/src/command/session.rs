@@ -56,6 +56,8 @@ pub struct Session {
     pub tracking: Option<Box<Tracking>>,
     /// Set by `MONITOR`.
     pub monitor: Option<Box<Monitor>>,
+    /// The command that is being planned is not answered before the other members know what it has changed.
+    pub awaits_members: bool,
     /// Empty only during an `EXEC`.
     subscriptions: Option<Box<Subscriptions>>,
 }
@@ -76,6 +78,7 @@ impl Session {
             node_commands: None,
             tracking: None,
             monitor: None,
+            awaits_members: false,
             subscriptions: None,
         };
         session.change_subscriptions(Option::take);

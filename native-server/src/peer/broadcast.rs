@@ -1,10 +1,11 @@
 //! The messages of pub/sub between nodes. Each goes to every member, at most once, as a note.
 //!
-//! Nothing is acknowledged or repeated. Instead both ends of a connection notice when a message may have been lost, and the receiver
+//! Nothing is repeated. Instead both ends of a connection notice when a message may have been lost, and the receiver
 //! disconnects its subscribers. The sender says so before its next message. The receiver judges a connection that ends.
 //!
 //! What a sender knows of its losses ends with its process. So a member that starts again reports a gap to everybody, and a node
-//! assumes one when a member has left.
+//! assumes one when a member has left. Only a member that stops in order has its messages confirmed first, and then spares those who
+//! have answered.
 
 use crate::pubsub::Publication;
 use kvorum_core::base::Micros;
@@ -22,8 +23,12 @@ pub enum Broadcast {
 /// What the sending end knows of its messages.
 #[derive(Debug, Default)]
 pub struct Sent {
-    /// When the last one was queued for this connection.
+    /// When the last one was queued for this connection, unless a request for a confirmation follows it.
     last_at: Option<Micros>,
+    /// Set while such a request is open, with the time of the last one before it.
+    confirming: Option<Option<Micros>>,
+    /// That of the latest request.
+    number: u64,
     /// When the last one was published that may be lost, until the receiver is told.
     lost_at: Option<Micros>,
 }
@@ -37,8 +42,35 @@ impl Sent {
     }
     /// What was queued may not have arrived.
     pub fn on_broken(&mut self) {
+        self.give_up_confirming();
         self.lost_at = self.lost_at.max(self.last_at.take());
     }
+
+    /// Returns the number of a new request for a confirmation, which the caller queues.
+    pub fn begin_confirming(&mut self) -> u64 {
+        self.give_up_confirming();
+        (self.confirming, self.number) = (Some(self.last_at.take()), self.number + 1);
+        self.number
+    }
+
+    pub fn is_confirming(&self) -> bool {
+        self.confirming.is_some()
+    }
+
+    pub fn on_confirmed(&mut self, number: u64) {
+        self.confirming.take_if(|_| number == self.number);
+    }
+
+    /// The answer may never come.
+    pub fn give_up_confirming(&mut self) {
+        self.last_at = self.last_at.max(self.confirming.take().flatten());
+    }
+
+    /// Whether the receiver is known to have each message, or the report of its loss.
+    pub fn is_confirmed(&self) -> bool {
+        self.last_at.or(self.lost_at).or(self.confirming.flatten()).is_none()
+    }
+
     #[inline]
     pub fn has_gap(&self) -> bool {
         self.lost_at.is_some()
@@ -56,6 +88,7 @@ impl Sent {
 pub struct Heard {
     /// Since they were last taken.
     fresh: Vec<Broadcast>,
+    /// Since the sender last asked for a confirmation.
     has_heard_message: bool,
     /// When the last one was dropped because its sender was not known as a member.
     dropped_at: Option<Instant>,
@@ -79,6 +112,12 @@ impl Heard {
             Broadcast::Gap(age) => *age,
         }));
     }
+
+    /// The sender asks for a confirmation, so none of its messages is on its way.
+    pub fn on_confirm(&mut self) {
+        self.has_heard_message = false;
+    }
+
     /// The sender is known as a member.
     pub fn on_member(&mut self) {
         self.fresh.extend(self.dropped_at.take().map(|at| Broadcast::Gap(at.elapsed())));
@@ -118,6 +157,25 @@ mod tests {
             assert_eq!(sent.take_gap(Micros(now)), Some(Broadcast::Gap(Duration::from_micros(now - 2))));
         }
         assert_eq!(sent.take_gap(Micros(10)), None);
+    }
+
+    #[test]
+    fn only_the_latest_request_confirms_and_only_what_was_before_it() {
+        let mut sent = Sent::default();
+        sent.on_queued(Micros(1));
+        let first = sent.begin_confirming();
+        sent.on_queued(Micros(2));
+        sent.on_confirmed(first);
+        assert!(!sent.is_confirmed());
+        let second = sent.begin_confirming();
+        sent.on_broken();
+        assert_eq!(sent.take_gap(Micros(5)), Some(Broadcast::Gap(Duration::from_micros(3))));
+        let third = sent.begin_confirming();
+        sent.on_confirmed(second);
+        assert!(!sent.is_confirmed());
+        sent.on_confirmed(third);
+        sent.on_broken();
+        assert!(sent.is_confirmed());
     }
 
     #[test]

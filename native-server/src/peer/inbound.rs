@@ -7,6 +7,7 @@ use super::greeting::{Greeting, is_outdated, pass_over, sender};
 use super::note::Note;
 use super::reach::{CONNECT_BACK_MAX, Counted, Direction};
 use super::{Links, Sender};
+use crate::member_states::StateUpdate;
 use crate::stream::{ReadOutcome, Stream};
 use bytes::Bytes;
 use kvorum_core::base::MemberId;
@@ -38,6 +39,12 @@ pub struct Inbound {
     gate: Gate,
     refusal: Option<Refusal>,
     broadcasts: Heard,
+    /// Since they were last taken.
+    updates: Vec<StateUpdate>,
+    /// Updates were dropped, because their sender was not known as a member.
+    has_missed_state: bool,
+    /// The number of the request for a confirmation that is not answered yet.
+    confirm: Option<u64>,
 }
 
 /// One message of a peer.
@@ -69,6 +76,9 @@ impl Inbound {
             gate: Gate::default(),
             refusal: None,
             broadcasts: Heard::default(),
+            updates: Vec::new(),
+            has_missed_state: false,
+            confirm: None,
         }
     }
     /// Whether it has not said hello for so long. A node does so at once.
@@ -79,8 +89,14 @@ impl Inbound {
     pub fn name(&self) -> &str {
         self.hello.as_ref().map_or("?", |hello| &hello.name)
     }
+
+    /// When it was accepted. That tells it from the other connections of its member.
+    pub fn since(&self) -> Instant {
+        self.since
+    }
+
     /// The member that speaks here, if it is one.
-    fn member(&self) -> Option<MemberId> {
+    pub fn member(&self) -> Option<MemberId> {
         match self.sender {
             Sender::Member(member) => Some(member),
             Sender::Stranger => None,
@@ -99,12 +115,32 @@ impl Inbound {
         }
         self.broadcasts.take()
     }
+
+    /// Takes what its member has told of itself.
+    #[inline]
+    pub fn take_updates(&mut self) -> Vec<StateUpdate> {
+        std::mem::take(&mut self.updates)
+    }
+
+    /// Answers what its member has asked. Call it when its broadcasts and updates have taken effect.
+    #[inline]
+    pub fn answer(&mut self) -> Result<(), String> {
+        if self.member().is_none() {
+            return Ok(());
+        }
+        if std::mem::take(&mut self.has_missed_state) {
+            self.send(&Note::StateMissed)?;
+        }
+        self.confirm.take().map_or(Ok(()), |number| self.send(&Note::Confirmed(number)))
+    }
+
     /// The view has changed. Follow it with [`Inbound::take_broadcasts`]. `Err` says why the connection ends.
     pub fn on_view(&mut self, view: &ClusterView) -> Result<(), &'static str> {
         if self.hello.as_ref().is_some_and(|hello| is_outdated(hello, view)) {
             return Err("it runs an older kvorum");
         }
-        if let Some(Sender::Member(member)) = self.hello.as_ref().map(|hello| sender(hello, view)) {
+        self.sender = self.hello.as_ref().map_or(Sender::Stranger, |hello| sender(hello, view));
+        if let Some(member) = self.member() {
             self.broadcasts.on_member();
             self.broadcasts.on_liveness(view.liveness_of(member) == Liveness::Down);
         }
@@ -255,6 +291,12 @@ impl Inbound {
                 self.broadcasts.add_from_former(&broadcast);
             }
             (Note::Broadcast(broadcast), member, _) => self.broadcasts.add(broadcast, member.is_some()),
+            (Note::State(update), Some(_), _) => self.updates.push(update),
+            (Note::State(_), None, _) => self.has_missed_state = true,
+            (Note::Confirm(number), ..) => {
+                self.broadcasts.on_confirm();
+                self.confirm = Some(number);
+            }
             (Note::Proof(proof), _, Some(hello)) => {
                 let step = self.gate.on_proof(proof.as_ref(), hello, me);
                 self.hold_back(step)?;

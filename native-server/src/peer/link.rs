@@ -125,7 +125,8 @@ pub struct Link {
     out_at: usize,
     /// The socket has taken only a part of the queue, and so perhaps of a message.
     is_mid_write: bool,
-    /// From [`State::Closing`] until the next connection works or fails. The member does not count as down meanwhile.
+    /// The next connection is expected to work, and the queue is kept whole for it: from [`State::Closing`] on, and for
+    /// the first one of broadcasts. The member does not count as down meanwhile.
     is_renewing: bool,
     /// Messages for whoever answers here, with their ids. Who that is decides what of them is sent.
     addressed: Vec<(u64, ControlMessage)>,
@@ -140,6 +141,10 @@ pub struct Link {
     /// Whether that is the expected member: if not, what is for a member is not for who answers there.
     is_expected: bool,
     broadcasts: Sent,
+    /// The member needs the whole state of this node.
+    lacks_state: bool,
+    /// The size of the latest frame of that state. It takes no room from broadcasts, whose loss disconnects clients.
+    state_bytes: usize,
 }
 
 /// What changed about a link.
@@ -173,7 +178,7 @@ impl Link {
             out: Vec::new(),
             out_at: 0,
             is_mid_write: false,
-            is_renewing: false,
+            is_renewing: purpose == Purpose::Bulk,
             addressed: Vec::new(),
             input: Vec::new(),
             progress_at: now,
@@ -182,6 +187,8 @@ impl Link {
             hello: None,
             is_expected: false,
             broadcasts: Sent::default(),
+            lacks_state: true,
+            state_bytes: 0,
         }
     }
     /// Whether messages flow.
@@ -227,6 +234,7 @@ impl Link {
         match (was, store.filter(|_| self.is_to_member())) {
             (false, Some(store)) => {
                 self.counted = Some(self.me.reach.count(store, Direction::Outgoing));
+                self.lacks_state = true;
                 self.route.on_reached();
                 self.me.addresses.on_reached(store, self.route.detour());
                 Change::Up
@@ -277,7 +285,8 @@ impl Link {
         if queued == 0 {
             self.progress_at = now;
         }
-        queued <= if self.is_up() || self.is_renewing { QUEUE_BYTES_MAX } else { QUEUE_BYTES_UNCONNECTED }
+        let is_kept = self.is_up() || self.is_renewing;
+        queued <= if is_kept { QUEUE_BYTES_MAX + self.state_bytes } else { QUEUE_BYTES_UNCONNECTED }
     }
     /// Queues the frame of a broadcast; false when it is dropped.
     pub fn push_broadcast(&mut self, now: Micros, frame: &[u8]) -> bool {
@@ -294,6 +303,45 @@ impl Link {
     pub fn miss_broadcasts(&mut self, until: Micros) {
         self.broadcasts.on_dropped(until);
     }
+
+    /// Returns whether the member needs the whole state of this node, which the caller then sends.
+    pub fn take_state_request(&mut self) -> bool {
+        std::mem::take(&mut self.lacks_state)
+    }
+
+    /// Whether [`Link::push_state`] may be called.
+    pub fn takes_state(&self) -> bool {
+        self.is_to_member() && self.out.len() - self.out_at <= QUEUE_BYTES_MAX / 2
+    }
+
+    /// Queues a frame of this node's state.
+    pub fn push_state(&mut self, now: Micros, frame: &[u8]) {
+        self.make_room(now);
+        self.out.extend_from_slice(frame);
+        self.state_bytes = frame.len();
+    }
+
+    /// Asks the member to confirm all that is queued. Returns false if a request is open, or there is no connection.
+    pub fn confirm(&mut self, now: Micros) -> bool {
+        let may_ask = self.is_to_member() && !self.is_confirming();
+        if may_ask {
+            self.make_room(now);
+            self.report_gap(now, self.out.len());
+            Note::Confirm(self.broadcasts.begin_confirming()).encode(&mut self.out);
+        }
+        may_ask
+    }
+
+    /// Whether that request is open. It also ends with its connection.
+    pub fn is_confirming(&self) -> bool {
+        self.broadcasts.is_confirming()
+    }
+
+    /// Whether the member is known to have each broadcast, or the report of its loss.
+    pub fn has_confirmed_broadcasts(&self) -> bool {
+        self.broadcasts.is_confirmed()
+    }
+
     /// If broadcasts may have been lost, says so at this place of the queue.
     #[cold]
     fn report_gap(&mut self, now: Micros, at: usize) {
@@ -305,7 +353,8 @@ impl Link {
     }
     /// The bytes that it has to send, if it is sending.
     pub fn backlog_bytes(&self, now: Micros) -> usize {
-        if self.is_up() && now < self.progress_at + AWAITED_MAX { self.out.len() - self.out_at } else { 0 }
+        let is_awaited = (self.is_up() || self.is_renewing) && now < self.progress_at + AWAITED_MAX;
+        if is_awaited { self.out.len() - self.out_at } else { 0 }
     }
     /// Queues a message for whoever answers at this address; false when there is no room.
     pub fn push_addressed(&mut self, id: u64, message: &ControlMessage) -> bool {
@@ -499,6 +548,7 @@ impl Link {
             _ => self.broadcasts.on_broken(),
         }
         self.input.clear();
+        self.broadcasts.give_up_confirming();
         (self.state, self.hello) = (State::Idle { retry_at: now }, None);
     }
     /// After its hello a peer sends only notes here.
@@ -548,7 +598,9 @@ impl Link {
                     change = self.on_location(now, &location, view)?.max_with(change)
                 }
                 Ok(Note::Challenge(challenge)) => self.on_challenge(now, &challenge),
-                Ok(Note::Proof(_) | Note::Broadcast(_)) => {}
+                Ok(Note::Confirmed(number)) => self.broadcasts.on_confirmed(number),
+                Ok(Note::StateMissed) => self.lacks_state = true,
+                Ok(Note::Proof(_) | Note::Broadcast(_) | Note::Confirm(_) | Note::State(_)) => {}
                 Ok(Note::CannotAnswer(why)) => {
                     if let Some(store) = self.store.filter(|_| self.is_to_member()) {
                         self.me.reach.on_complaint(store, why);

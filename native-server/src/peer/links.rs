@@ -37,6 +37,8 @@ pub struct Links {
     members: Vec<Option<usize>>,
     /// The latest time at which this node may have published. A member that gets its link later has missed that.
     published_at: Option<Micros>,
+    /// Until the first view: the stores that have confirmed all broadcasts of the process before this one.
+    confirmed_stores: Vec<u64>,
     dirty: Vec<usize>,
     events: Vec<LinkEvent>,
     /// Turns a link's place into its token.
@@ -58,6 +60,7 @@ impl Links {
             by_address: HashMap::new(),
             members: Vec::new(),
             published_at: None,
+            confirmed_stores: Vec::new(),
             dirty: Vec::new(),
             events: Vec::new(),
             token,
@@ -67,9 +70,10 @@ impl Links {
     pub fn me(&self) -> &Greeting {
         &self.me
     }
-    /// An earlier process of this member may have lost messages without saying so. Call it before the first view.
-    pub fn on_restart(&mut self, now: Micros) {
-        self.published_at = Some(now);
+    /// An earlier process of this member may have lost messages without saying so, except those for `confirmed_stores`.
+    /// Call it before the first view.
+    pub fn on_restart(&mut self, now: Micros, confirmed_stores: Vec<u64>) {
+        (self.published_at, self.confirmed_stores) = (Some(now), confirmed_stores);
     }
     fn at_address(&mut self, now: Micros, address: &str) -> usize {
         if let Some(place) = self.by_address.get(address) {
@@ -95,7 +99,8 @@ impl Links {
                 self.note(place, change);
             }
         }
-        let earlier = std::mem::take(&mut self.members);
+        let (earlier, confirmed) =
+            (std::mem::take(&mut self.members), std::mem::take(&mut self.confirmed_stores));
         let is_member = |link: &Link| {
             let others = view.topology.members.iter().filter(|member| member.id != view.me);
             others.clone().any(|member| member.peer == link.address)
@@ -117,7 +122,8 @@ impl Links {
                 self.members.resize(index + 1, None);
             }
             self.members[index] = Some(place);
-            if let Some(until) = self.published_at.filter(|_| earlier.get(index) != Some(&Some(place))) {
+            let has_missed = earlier.get(index) != Some(&Some(place)) && !confirmed.contains(&member.store);
+            if let Some(until) = self.published_at.filter(|_| has_missed) {
                 self.push(now, place, |link| {
                     link.miss_broadcasts(until);
                     true
@@ -125,10 +131,21 @@ impl Links {
             }
         }
     }
+
+    /// The link to a member.
+    pub fn to(&self, member: MemberId) -> Option<&Link> {
+        self.links[self.members.get(usize::from(member.0)).copied().flatten()?].as_ref()
+    }
+
+    /// Lets the caller use the link to a member. If `queue` returns true, the link is written at the end of the turn.
+    pub fn push_to(&mut self, now: Micros, member: MemberId, queue: impl FnOnce(&mut Link) -> bool) -> bool {
+        let place = self.members.get(usize::from(member.0)).copied().flatten();
+        place.is_some_and(|place| self.push(now, place, queue))
+    }
+
     /// Whether messages flow to a member.
     pub fn reaches(&self, member: MemberId) -> bool {
-        let place = self.members.get(usize::from(member.0)).copied().flatten();
-        place.and_then(|place| self.links[place].as_ref()).is_some_and(Link::is_to_member)
+        self.to(member).is_some_and(Link::is_to_member)
     }
 
     /// Queues a message for a member; false when it is dropped.

@@ -1,5 +1,6 @@
 //! Connections between nodes. Each data thread has two outgoing connections to each peer. One carries the frames of
-//! `kvorum_core::message`, and the other the broadcasts of pub/sub and large frames about available keys.
+//! `kvorum_core::message`, and the other the broadcasts of pub/sub, large frames about available keys, and on thread 0 the
+//! state of this member.
 //!
 //! Messages may be lost: a full queue drops them, and a sender that needs an answer asks again. A connection begins
 //! with a hello in both directions. Strangers, such as members of another cluster, may speak to the control plane
@@ -25,6 +26,7 @@ pub use admission::Refusal;
 pub use broadcast::Broadcast;
 pub use greeting::{Greeting, Sender};
 pub use inbound::{Inbound, Received};
-pub use link::Purpose;
+pub use link::{Link, Purpose};
 pub use links::{LinkEvent, Links};
+pub use note::state_frame;
 pub use reach::{Answers, Reach};

@@ -1,11 +1,15 @@
-//! Notes: what the two ends of a connection tell each other about the connection itself, and the messages of pub/sub. They never reach the core.
+//! Notes: what the two ends of a connection tell each other about the connection itself, the messages of pub/sub, and the
+//! state of a member. They never reach the core.
 //!
 //! A note is the payload of a frame, as a message is, and its first byte tells them apart. Notes travel in both directions.
 
 use super::Broadcast;
 use crate::access::{Challenge, Proof};
-use crate::pubsub::Publication;
-use kvorum_core::base::{DecodeError, Reader, Writer};
+use crate::member_states::{SentinelPort, StateUpdate};
+use crate::pubsub::{Count, Counts, Publication, Topic};
+use bytes::Bytes;
+use kvorum_core::base::{DecodeError, KeyspaceId, Reader, Writer};
+use kvorum_core::data::KeyCount;
 use kvorum_core::message::Frame;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
@@ -27,6 +31,14 @@ pub enum Note {
     Proof(Option<Proof>),
     /// For the receiver's subscribers.
     Broadcast(Broadcast),
+    /// Since protocol 6: asks for [`Note::Confirmed`] with this number.
+    Confirm(u64),
+    /// The answer to that: the sender has taken in all notes before the question.
+    Confirmed(u64),
+    /// Since protocol 6: a part of the sender's state.
+    State(StateUpdate),
+    /// The sender has dropped such parts, because it did not know the receiver as a member. It wants the whole state.
+    StateMissed,
 }
 
 /// Where the sender runs now.
@@ -88,6 +100,15 @@ impl Note {
                     w.u8(46);
                     w.u64(age.as_micros() as u64);
                 }
+                Note::Confirm(number) | Note::Confirmed(number) => {
+                    w.u8(if matches!(self, Note::Confirm(_)) { 47 } else { 48 });
+                    w.varint(*number);
+                }
+                Note::State(update) => {
+                    w.u8(49);
+                    encode_update(update, &mut w);
+                }
+                Note::StateMissed => w.u8(50),
             }
         });
     }
@@ -107,9 +128,82 @@ impl Note {
             44 => Note::Proof(None),
             45 => Note::Broadcast(Broadcast::Message(Publication::decode(r)?)),
             46 => Note::Broadcast(Broadcast::Gap(Duration::from_micros(r.u64()?))),
+            47 => Note::Confirm(r.varint()?),
+            48 => Note::Confirmed(r.varint()?),
+            49 => Note::State(decode_update(r)?),
+            50 => Note::StateMissed,
             _ => return Err(r.error("a known note")),
         })
     }
+}
+
+/// Returns the frame of an update, which all links can share.
+pub fn state_frame(update: StateUpdate) -> Bytes {
+    let mut frame = Vec::new();
+    Note::State(update).encode(&mut frame);
+    frame.into()
+}
+
+fn encode_update(update: &StateUpdate, w: &mut Writer<'_>) {
+    match update {
+        StateUpdate::Sentinel(None) => w.u8(0),
+        StateUpdate::Sentinel(Some(SentinelPort { name, address, serves })) => {
+            w.u8(1);
+            w.bytes(name.as_bytes());
+            w.bytes(address.as_bytes());
+            w.u8(u8::from(*serves));
+        }
+        StateUpdate::Keyspaces(counts) => {
+            w.u8(2);
+            w.varint(counts.len() as u64);
+            for (id, count) in counts {
+                w.u8(id.0);
+                [count.keys, count.expiring, count.expiring_ms].into_iter().for_each(|it| w.varint(it));
+            }
+        }
+        StateUpdate::Subscribers(Counts { is_first, counts, name_count }) => {
+            w.u8(3);
+            w.u8(u8::from(*is_first));
+            w.varint(name_count.map_or(0, |count| count + 1));
+            w.varint(counts.len() as u64);
+            for Count { topic, name, subscribers } in counts {
+                w.u8(*topic as u8);
+                w.bytes(name);
+                w.varint(u64::from(*subscribers));
+            }
+        }
+        StateUpdate::Script(text) => {
+            w.u8(4);
+            w.bytes(text);
+        }
+    }
+}
+
+fn decode_update(r: &mut Reader<'_>) -> Result<StateUpdate, DecodeError> {
+    let key_count = |r: &mut Reader<'_>| {
+        let (id, keys, expiring, expiring_ms) = (r.u8()?, r.varint()?, r.varint()?, r.varint()?);
+        Ok((KeyspaceId(id), KeyCount { keys, expiring, expiring_ms, bytes: 0 }))
+    };
+    let count = |r: &mut Reader<'_>| {
+        let topic = *Topic::ALL.get(usize::from(r.u8()?)).ok_or_else(|| r.error("a topic"))?;
+        Ok(Count { topic, name: r.owned()?, subscribers: r.varint_u32()? })
+    };
+    Ok(match r.u8()? {
+        0 => StateUpdate::Sentinel(None),
+        1 => StateUpdate::Sentinel(Some(SentinelPort {
+            name: text(r)?,
+            address: text(r)?,
+            serves: r.u8()? != 0,
+        })),
+        2 => StateUpdate::Keyspaces((0..r.count(4)?).map(|_| key_count(r)).collect::<Result<_, _>>()?),
+        3 => StateUpdate::Subscribers(Counts {
+            is_first: r.u8()? != 0,
+            name_count: r.varint()?.checked_sub(1),
+            counts: (0..r.count(3)?).map(|_| count(r)).collect::<Result<_, _>>()?,
+        }),
+        4 => StateUpdate::Script(r.owned()?),
+        _ => return Err(r.error("a known part of a state")),
+    })
 }
 
 fn text<T: std::str::FromStr>(r: &mut Reader<'_>) -> Result<T, DecodeError> {
@@ -153,6 +247,24 @@ mod tests {
                 payload: "b".into(),
             })),
             Note::Broadcast(Broadcast::Gap(Duration::from_micros(7))),
+            Note::Confirm(300),
+            Note::Confirmed(300),
+            Note::StateMissed,
+            Note::State(StateUpdate::Sentinel(None)),
+            Note::State(StateUpdate::Sentinel(Some(SentinelPort {
+                name: "mymaster".into(),
+                address: "kv1.example:26379".into(),
+                serves: true,
+            }))),
+            Note::State(StateUpdate::Keyspaces(
+                [(KeyspaceId(3), KeyCount { keys: 9, expiring: 2, expiring_ms: 5_000, bytes: 0 })].into(),
+            )),
+            Note::State(StateUpdate::Subscribers(Counts {
+                is_first: true,
+                counts: vec![Count { topic: Topic::Pattern, name: "n*".into(), subscribers: 2 }],
+                name_count: Some(0),
+            })),
+            Note::State(StateUpdate::Script("return 1".into())),
         ] {
             let mut bytes = Vec::new();
             note.encode(&mut bytes);

@@ -4,13 +4,15 @@
 //! tasks into the outbox. In the node's shared state it changes the list of clients, the counters, the slow log and the hot keys.
 //!
 //! `dispatch` reads commands and starts them, and `requests` sends a single one. `batches` and `queued` start
-//! those that had to wait, on strong and on available keys. `loading` answers while the node starts, `stalls`
+//! those that had to wait, on strong and on available keys. `loading` answers while the node starts, `held`
+//! holds answers back until other members know of their commands, `stalls`
 //! watches clients that stop, `messages` delivers to subscribers, `invalidations` to tracking clients, and
 //! `facts` answers what commands ask about the node.
 
 mod batches;
 mod dispatch;
 mod facts;
+mod held;
 mod invalidations;
 mod loading;
 mod messages;
@@ -102,7 +104,10 @@ impl Clients {
 
     /// When [`Clients::run_timers`] is due. The ends of drains need no timer, because a thread never sleeps for long.
     pub fn wake_at(&self) -> Option<Micros> {
-        [self.dispatcher.large.wake_at(), self.stalls.due(), self.early.due()].into_iter().flatten().min()
+        [self.dispatcher.large.wake_at(), self.dispatcher.held.wake_at(), self.stalls.due(), self.early.due()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// After a pause of the thread, marks the clients that have commands from before it.
@@ -121,6 +126,7 @@ impl Clients {
             self.admit_large();
         }
         self.dispatcher.end_drains(now, &mut self.connections);
+        held::release(cx, &mut self.connections, &mut self.dispatcher);
         self.early.wake(cx, &mut self.connections, &mut self.dispatcher);
         if self.stalls.due().is_some_and(|due| due <= now) {
             self.stalls.check(cx, &mut self.connections, &mut self.dispatcher);
@@ -338,13 +344,15 @@ impl Clients {
         let Some(connection) = find(&mut self.connections, caller.address.place, caller.address.id) else {
             return;
         };
-        let mut timing = connection.timing(caller.since, None);
+        let (mut timing, sequence) =
+            (connection.timing(caller.since, None), connection.pipeline.next_sequence());
         connection.pipeline.plan(&mut connection.session, &cx.shared.stats, |session, out| {
             let begin = out.position();
             let what = done.answer(session, cx, out);
             timing.is_error = out.error_at(begin).is_some();
             ((), what)
         });
+        self.dispatcher.held.on_planned(cx, connection, sequence);
         self.dispatcher.answered.push(timing);
         connection.unblock();
         self.dispatcher.after_answer(connection);
@@ -556,6 +564,13 @@ impl Clients {
                 ready.add(place);
             }
         }
+    }
+
+    /// Whether a step is in flight that may have messages.
+    pub fn may_publish(&self) -> bool {
+        self.connections
+            .iter()
+            .any(|(_, each)| each.pipeline.lanes.has_batch() && each.pipeline.may_publish())
     }
 
     /// The node stops: answers each command in flight with what is known of it.

@@ -1,14 +1,15 @@
 //! Moves the clients of a node with a Sentinel port away from nodes that cannot serve them.
 //!
 //! Most clients ask their Sentinels again only when a connection breaks. So a node that stops naming itself disconnects its clients, once.
-//! Others, such as Jedis, wait for `+switch-master`. So each node publishes that when it loses a member.
+//! Others, such as Jedis, wait for `+switch-master`. So each node publishes that when it names another master. Where nodes name
+//! themselves, each publishes it when it loses a member.
 
 use super::context::Context;
 use super::mailbox::Mail;
 use super::readiness::has_majority;
 use super::shared::Stage;
 use crate::command::{NodeFacts, Sentinel};
-use kvorum_core::base::{MemberId, Micros};
+use kvorum_core::base::Micros;
 use kvorum_core::ring::Member;
 
 const CHECK_EVERY: Micros = Micros::from_millis(100);
@@ -21,8 +22,8 @@ pub struct Failover {
     check_at: Micros,
     was_available: bool,
     disconnect_at: Option<Micros>,
-    /// On thread 0: the members that clients may be using, with their addresses.
-    serving: Vec<(MemberId, String)>,
+    /// On thread 0: the addresses of the nodes that clients may have been sent to.
+    named: Vec<String>,
 }
 
 impl Failover {
@@ -58,14 +59,20 @@ impl Failover {
         let serves = |member: &&Member| {
             view.is_usable(member.id) && !member.leaving && (member.id != view.me || is_available)
         };
-        let serving = || view.topology.members.iter().filter(serves);
-        let Some(successor) = serving().min_by_key(|member| member.id != view.me) else { return };
-        let is_lost = |id: MemberId| view.topology.member(id).filter(serves).is_none();
-        for (_, address) in self.serving.iter().filter(|(id, _)| is_lost(*id)) {
-            sentinel.channels.publish(&sentinel.switch_event(address, &successor.listen), |client| {
+        // The successor comes first.
+        let named: Vec<String> = if cx.is_one_server() {
+            sentinel.master(cx, is_available).map(|master| master.address).into_iter().collect()
+        } else {
+            let mut serving: Vec<_> = view.topology.members.iter().filter(serves).collect();
+            serving.sort_by_key(|member| member.id != view.me);
+            serving.into_iter().map(|member| member.listen.clone()).collect()
+        };
+        let Some(successor) = named.first() else { return };
+        for address in self.named.iter().filter(|address| !named.contains(address)) {
+            sentinel.channels.publish(&sentinel.switch_event(address, successor), |client| {
                 cx.shared.mailboxes[client.thread].send(Mail::Messages(client));
             });
         }
-        self.serving = serving().map(|member| (member.id, member.listen.clone())).collect();
+        self.named = named;
     }
 }

@@ -10,7 +10,7 @@
 //! | `listeners` | the listening sockets | no |
 //! | `clients` | each client's `connection`, also while the node starts | no |
 //! | `tasks` | work that takes several requests | `clients`, for the connection that waits |
-//! | `peers` | links to other nodes, and their connections to this one | no |
+//! | `peers` | links to other nodes, and their connections to this one; on thread 0 the `state_sender` | no |
 //! | `shards` | nothing between turns: it drives each `shared_shard` | no |
 //! | `failover` | when the clients of the Sentinel port are sent elsewhere | no |
 //! | `control_driver` | the control plane, on thread 0 | no |
@@ -41,12 +41,14 @@ mod shared_shard;
 mod workers;
 
 mod changes;
+mod confirmations;
 mod disconnect;
 mod ids;
 mod large;
 mod pause;
 mod publishing;
 mod read_turns;
+mod state_sender;
 mod throttled;
 mod transit;
 mod unanswered;
@@ -69,5 +71,5 @@ pub use readiness::why_unready;
 pub use shared::{Events, LISTENING, READING, Shared, Stage, ThreadCounters};
 pub use shared_shard::{ShardDriver, ShardMail, SharedShard};
 pub use stats::{Family, Stats};
-pub use thread::{ClientSockets, DataThread};
+pub use thread::{DataThread, Stopped};
 pub use unanswered::{NOT_BEGUN, unanswered};

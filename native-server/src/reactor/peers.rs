@@ -7,10 +7,13 @@ use super::mailbox::{Mail, Mailbox};
 use super::notices::JoinNotices;
 use super::publishing::deliver;
 use super::shared::bump;
+use super::state_sender::StateSender;
 use super::work_list::WorkList;
 use crate::access::Port;
+use crate::command::Scripts;
 use crate::keepalive::keep_alive;
-use crate::peer::{Broadcast, Greeting, Inbound, Links, Purpose, Refusal};
+use crate::member_states::{StateUpdate, is_reachable, others};
+use crate::peer::{Broadcast, Greeting, Inbound, Link, Links, Purpose, Refusal};
 use crate::stream::Stream;
 use kvorum_core::base::trace::{Kind, Trace, split};
 use kvorum_core::base::{MemberId, Micros};
@@ -18,17 +21,21 @@ use kvorum_core::control::{Destination, Input as ControlInput};
 use kvorum_core::data::Input;
 use kvorum_core::message::{ControlMessage, PeerMessage};
 use kvorum_core::node::{Addressee, addressee};
+use kvorum_core::ring::Folder;
 use mio::Interest;
 use slab::Slab;
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 pub struct Peers {
     links: Links,
     bulk: Links,
+    /// On thread 0, once the node has started.
+    state: Option<StateSender>,
+    /// Some members were not told of a gap after the restart, on the word of the data folder.
+    has_spared_members: bool,
     /// When the links' timers are due.
     links_due: Micros,
     inbounds: Slab<Inbound>,
@@ -46,6 +53,8 @@ impl Peers {
         Peers {
             links: Links::new(me.clone(), Purpose::Messages, token),
             bulk: Links::new(me, Purpose::Bulk, token),
+            state: None,
+            has_spared_members: false,
             links_due: Micros(0),
             inbounds: Slab::new(),
             readable: WorkList::default(),
@@ -58,8 +67,10 @@ impl Peers {
     /// The node has opened its data folder, whose number it greets with. No peer is connected before that.
     pub fn start(&mut self, cx: &Context<'_>) {
         *self = Peers::new(Greeting { store: cx.shared.settings.store(), ..self.links.me().clone() });
-        if cx.shared.was_member.load(Ordering::Relaxed) {
-            self.bulk.on_restart(cx.now.mono);
+        self.state = (cx.thread == 0).then(StateSender::default);
+        if let Some(confirmed_stores) = cx.shared.before_restart.get() {
+            self.bulk.on_restart(cx.now.mono, confirmed_stores.clone());
+            self.has_spared_members = cx.thread == 0 && !confirmed_stores.is_empty();
         }
         self.on_view(cx);
     }
@@ -70,6 +81,13 @@ impl Peers {
             self.bulk.set_view(cx.now.mono, view);
             self.trace.set_node(u32::from(view.me.0));
             self.links_due = Micros(0);
+            self.state.iter_mut().for_each(StateSender::wake);
+            // An old copy of the folder knows nothing of the later processes, which may have lost messages.
+            if !matches!(view.folder, Folder::Unchecked | Folder::Current)
+                && std::mem::take(&mut self.has_spared_members)
+            {
+                self.bulk.broadcast(cx.now.mono, Broadcast::Gap(Duration::ZERO));
+            }
             if cx.thread == 0 {
                 let stores = view.topology.members.iter().map(|member| member.store).collect();
                 let earlier = std::mem::replace(&mut self.stores, stores);
@@ -79,15 +97,14 @@ impl Peers {
                 }
             }
             self.inbounds.retain(|_, inbound| {
-                let end = inbound.on_view(view).err();
-                inbound.take_broadcasts(end).iter().for_each(|broadcast| _ = deliver(cx.shared, broadcast));
-                end.is_none()
+                let result = inbound.on_view(view).map_err(String::from);
+                take_notes(cx, inbound, result).is_ok()
             });
         }
     }
 
     pub fn is_busy(&self) -> bool {
-        self.readable.count() > 0
+        self.readable.count() > 0 || self.state.as_ref().is_some_and(StateSender::is_busy)
     }
 
     pub fn wake_at(&self) -> Micros {
@@ -162,10 +179,7 @@ impl Peers {
         if let (Some(view), Ok(())) = (view, &result) {
             result = inbound.complain_if_unreached(&self.links, view);
         }
-        for broadcast in inbound.take_broadcasts(result.as_ref().err().map(String::as_str)) {
-            deliver(cx.shared, &broadcast);
-        }
-        if let Err(why) = result {
+        if let Err(why) = take_notes(cx, inbound, result) {
             if !why.is_empty() {
                 access.log_refusal(format!("peer {ip} ({}) refused: {why}", inbound.name()));
             }
@@ -178,6 +192,7 @@ impl Peers {
     pub fn on_link_event(&mut self, cx: &mut Context<'_>, purpose: Purpose, place: usize) {
         let links = if purpose == Purpose::Messages { &mut self.links } else { &mut self.bulk };
         links.ready(cx.now.mono, place, cx.view.as_deref(), &mut cx.scratch);
+        self.state.iter_mut().filter(|_| purpose == Purpose::Bulk).for_each(StateSender::wake);
         self.links_due = Micros(0);
     }
 
@@ -257,14 +272,40 @@ impl Peers {
         }
     }
 
-    /// Sends what clients have published in this turn. Returns the most bytes that a link has still to send.
-    pub fn broadcast(&mut self, cx: &mut Context<'_>) -> usize {
-        cx.publishing
-            .take_queued()
-            .into_iter()
-            .for_each(|broadcast| self.bulk.broadcast(cx.now.mono, broadcast));
-        self.bulk.flush(cx.now.mono, cx.view.as_deref());
-        self.bulk.backlog_bytes(cx.now.mono)
+    /// Sends what clients have published in this turn, and what has changed of this node's state. If there was any, returns
+    /// the most bytes that a link has still to send.
+    #[inline]
+    pub fn broadcast(&mut self, cx: &mut Context<'_>) -> Option<usize> {
+        let is_publishing = cx.publishing.is_active();
+        if is_publishing {
+            let queued = cx.publishing.take_queued();
+            queued.into_iter().for_each(|broadcast| self.bulk.broadcast(cx.now.mono, broadcast));
+            self.bulk.flush(cx.now.mono, cx.view.as_deref());
+        }
+        let has_sent_state = self.state.as_mut().is_some_and(|state| state.run(cx, &mut self.bulk));
+        (is_publishing || has_sent_state).then(|| self.bulk.backlog_bytes(cx.now.mono))
+    }
+
+    /// The node stops: asks the members to confirm this thread's broadcasts. Returns whether all have that can.
+    pub fn confirm_broadcasts(&mut self, cx: &Context<'_>) -> bool {
+        let Some(view) = cx.view.as_deref().filter(|view| view.allows_protocol_6()) else { return true };
+        let (now, mut is_done) = (cx.now.mono, true);
+        for id in others(view).map(|member| member.id) {
+            if !self.bulk.to(id).is_none_or(Link::has_confirmed_broadcasts) {
+                self.bulk.push_to(now, id, |link| link.confirm(now));
+                is_done &= !is_reachable(view, id);
+            }
+        }
+        self.bulk.flush(now, Some(view));
+        // Nobody answers a node that has left.
+        is_done || cx.shared.has_left()
+    }
+
+    /// The stores of the members that have all broadcasts of this thread, or the report of their loss.
+    pub fn confirmed_stores(&self, cx: &Context<'_>) -> Vec<u64> {
+        let members = cx.view.as_deref().into_iter().flat_map(others);
+        let confirmed = members.filter(|it| self.bulk.to(it.id).is_some_and(Link::has_confirmed_broadcasts));
+        confirmed.map(|member| member.store).collect()
     }
 
     /// Writes to the links, and publishes the trace of this turn.
@@ -278,6 +319,29 @@ impl Peers {
             self.trace.set_on(false);
         }
     }
+}
+
+/// Hands on the broadcasts and the state that a connection has brought, and then answers it. `result` says whether the
+/// connection goes on, and so does the returned one.
+fn take_notes(cx: &Context<'_>, inbound: &mut Inbound, result: Result<(), String>) -> Result<(), String> {
+    let (members, connection) = (&cx.shared.settings.members, inbound.since());
+    let deliver_all = |inbound: &mut Inbound, end: Option<&str>| {
+        inbound.take_broadcasts(end).iter().for_each(|broadcast| deliver(cx.shared, broadcast));
+    };
+    deliver_all(inbound, result.as_ref().err().map(String::as_str));
+    for update in inbound.take_updates() {
+        match (update, inbound.member()) {
+            (StateUpdate::Script(text), _) => Scripts::of_process().keep_copy(text),
+            (update, Some(member)) => members.apply(member, connection, update),
+            (_, None) => {}
+        }
+    }
+    let result =
+        result.and_then(|()| inbound.answer().inspect_err(|_| deliver_all(inbound, Some("it is gone"))));
+    if let (Err(_), Some(member)) = (&result, inbound.member()) {
+        members.on_closed(member, connection);
+    }
+    result
 }
 
 /// Looks up a host name on a thread of its own, because that may take seconds. The result comes by mail.

@@ -5,7 +5,7 @@
 use super::mailbox::Mail;
 use super::shared::Shared;
 use crate::peer::Broadcast;
-use crate::pubsub::Publication;
+use crate::pubsub::{Address, Publication};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -22,39 +22,48 @@ pub struct Publishing {
     waiting: BTreeSet<u32>,
 }
 
-/// Hands a message or the news of a gap to the subscribers of this node. Returns how many it concerns.
-pub fn deliver(shared: &Shared, broadcast: &Broadcast) -> u64 {
-    let channels = &shared.settings.channels;
-    let wake = |to: crate::pubsub::Address| shared.mailboxes[to.thread].send(Mail::Messages(to));
+/// Hands a message or the news of a gap to the subscribers of this node.
+pub fn deliver(shared: &Shared, broadcast: &Broadcast) {
     match broadcast {
-        Broadcast::Message(publication) => channels.publish(publication, wake),
+        Broadcast::Message(publication) => _ = deliver_message(shared, publication),
         Broadcast::Gap(age) => {
-            let count = channels.on_gap(*age, wake);
+            let count = shared.settings.channels.on_gap(*age, |subscriber| wake(shared, subscriber));
             if count > 0 {
                 tracing::warn!(
                     "{count} subscribers are disconnected, because they may have missed a message"
                 );
             }
-            count as u64
         }
     }
 }
 
+/// Returns the number of its subscribers on this node.
+fn deliver_message(shared: &Shared, publication: &Publication) -> u64 {
+    shared.settings.channels.publish_from_client(publication, |subscriber| wake(shared, subscriber))
+}
+
+fn wake(shared: &Shared, subscriber: Address) {
+    shared.mailboxes[subscriber.thread].send(Mail::Messages(subscriber));
+}
+
 impl Publishing {
-    /// Returns the number of its subscribers on this node.
+    /// Returns the number of its subscribers on this node and on the members that count.
     pub fn publish(&mut self, shared: &Shared, publication: Publication) -> u64 {
-        self.send(shared, publication.byte_count(), Broadcast::Message(publication))
+        let count = deliver_message(shared, &publication);
+        let count = shared.settings.channels.remote.add_receivers(&publication, count);
+        self.queue(publication.byte_count(), Broadcast::Message(publication));
+        count
     }
     /// A step that may have messages is in doubt, so those are lost if it is done.
     pub fn report_gap(&mut self, shared: &Shared) {
-        self.send(shared, 0, Broadcast::Gap(Duration::ZERO));
+        let gap = Broadcast::Gap(Duration::ZERO);
+        deliver(shared, &gap);
+        self.queue(0, gap);
     }
-    fn send(&mut self, shared: &Shared, bytes: usize, broadcast: Broadcast) -> u64 {
-        let count = deliver(shared, &broadcast);
+    fn queue(&mut self, bytes: usize, broadcast: Broadcast) {
         // Also without other members: one may have joined that this node does not know yet.
         self.backlog_bytes += bytes;
         self.queued.push(broadcast);
-        count
     }
     #[inline]
     pub fn is_behind(&self) -> bool {
@@ -71,6 +80,11 @@ impl Publishing {
     pub fn is_active(&self) -> bool {
         self.backlog_bytes > 0 || !self.queued.is_empty() || !self.waiting.is_empty()
     }
+
+    pub fn has_queued(&self) -> bool {
+        !self.queued.is_empty()
+    }
+
     pub fn take_queued(&mut self) -> Vec<Broadcast> {
         std::mem::take(&mut self.queued)
     }

@@ -1,12 +1,14 @@
 //! What all threads of a node share: the clock, the settings, the shards, the mailboxes, the latest view, the counters,
 //! the list of clients, and whether the node is stopping.
 
+use super::confirmations::Confirmations;
 use super::stats::CommandCounters;
 use super::transit::Transit;
 use super::workers::Workers;
 use super::{AdminCallSender, Family, Histogram, Mail, Mailbox, ShardMail, SharedShard, Stats, Watch};
 use crate::clock::Clock;
 use crate::command::{ClientInfo, HotKeys, NodeSettings, Row};
+use crate::member_states::KeyCounts;
 use crate::peer::{AddressBook, Greeting, Reach};
 use kvorum_core::data::Throttle;
 use kvorum_core::data::{Counters, Refusal, Standing};
@@ -102,6 +104,10 @@ pub struct Shared {
     pub reach: Reach,
     /// Work for the admin thread.
     pub admin_calls: AdminCallSender,
+    /// How far the other members have this node's state.
+    pub(super) confirmations: Confirmations,
+    /// The data threads that are done with their work while the node stops.
+    pub(super) done_thread_count: AtomicUsize,
     /// Large replies between threads.
     pub(super) transit: Transit,
     /// The time that clients' writes have booked, while shards are behind.
@@ -127,8 +133,9 @@ pub struct Shared {
     /// Why the node cannot go on, if it cannot.
     fatal: Mutex<Option<String>>,
     has_left: AtomicBool,
-    /// An earlier process was a member with this data folder. Set before the shards are.
-    pub was_member: AtomicBool,
+    /// Set before the shards are, if an earlier process was a member with this data folder: the stores of the members that
+    /// have confirmed all its broadcasts.
+    pub before_restart: OnceLock<Vec<u64>>,
     /// The disk has returned damaged data.
     pub is_damaged: AtomicBool,
     /// This process has thrown its data away for that reason.
@@ -164,6 +171,8 @@ impl Shared {
             workers: Workers::default(),
             hot_keys: HotKeys::default(),
             admin_calls,
+            confirmations: Confirmations::default(),
+            done_thread_count: AtomicUsize::new(0),
             transit: Transit::default(),
             throttle: Mutex::default(),
             stats: Stats::default(),
@@ -179,7 +188,7 @@ impl Shared {
             stage: AtomicU8::new(0),
             fatal: Mutex::new(None),
             has_left: AtomicBool::new(false),
-            was_member: AtomicBool::new(false),
+            before_restart: OnceLock::new(),
             is_damaged: AtomicBool::new(false),
             has_discarded: AtomicBool::new(false),
             connection_count: AtomicUsize::new(0),
@@ -235,6 +244,7 @@ impl Shared {
         if let Err(why) = self.adopt_users(&view.topology) {
             return self.fail(why);
         }
+        self.settings.members.follow(&view);
         let before = self.view.write().unwrap_or_else(PoisonError::into_inner).replace(view.clone());
         if let Some(before) = before {
             super::members::log_changes(&before.topology, &view.topology);
@@ -354,6 +364,18 @@ impl Shared {
     /// Counts of each shard, as last published.
     pub fn shard_counters(&self) -> impl Iterator<Item = Counters> + '_ {
         self.shards().iter().map(SharedShard::counters)
+    }
+
+    /// The keys that this node holds of each keyspace, as last published.
+    pub fn key_counts(&self) -> KeyCounts {
+        let mut counts = KeyCounts::new();
+        for (keyspace, found) in self.shard_counters().flat_map(|counters| counters.keyspaces) {
+            let count = counts.entry(keyspace).or_default();
+            count.keys += found.keys;
+            count.expiring += found.expiring;
+            count.expiring_ms = count.expiring_ms.saturating_add(found.expiring_ms);
+        }
+        counts
     }
 
     /// What the shards still lack, as last published.

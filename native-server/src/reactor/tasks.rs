@@ -94,6 +94,11 @@ impl Tasks {
         self.entries.is_empty()
     }
 
+    /// Whether one may have messages.
+    pub fn may_publish(&mut self) -> bool {
+        self.entries.iter_mut().any(|(_, entry)| entry.running.task().is_some_and(|task| task.may_publish()))
+    }
+
     pub fn is_busy(&self) -> bool {
         self.yielded.count() + self.scripts.count() > 0
     }

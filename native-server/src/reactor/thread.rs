@@ -27,6 +27,7 @@ use mio::event::Event;
 use mio::{Events, Poll};
 use std::io::ErrorKind;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How long requests in flight may take to end when the node stops.
@@ -40,9 +41,11 @@ const EVENTS_MAX: usize = 1_024;
 /// and the write rate that shards ask for.
 const TURN_TIME_MAX: Micros = Micros::from_millis(5);
 
-/// Keeps the sockets of clients open until the process ends. A client that is disconnected or refused reconnects at once, and
-/// should reach the next process.
-pub struct ClientSockets {
+/// What is left of a data thread. It keeps the sockets of clients open until the process ends: a client that is disconnected or
+/// refused reconnects at once, and should reach the next process.
+pub struct Stopped {
+    /// The stores of the members that have missed no broadcast of this thread without being told.
+    pub confirmed_stores: Vec<u64>,
     _listeners: Listeners,
     _clients: Clients,
 }
@@ -64,6 +67,8 @@ pub struct DataThread<'a> {
     sample_at: Micros,
     login_check_at: Micros,
     stopping_since: Option<Micros>,
+    /// It counts in `Shared::done_thread_count`.
+    is_done: bool,
 }
 
 impl Outputs for (&mut Clients, &mut Peers) {
@@ -96,11 +101,12 @@ impl<'a> DataThread<'a> {
             sample_at: Micros(0),
             login_check_at: Micros(0),
             stopping_since: None,
+            is_done: false,
         }
     }
 
     /// Turns until the node stops. The connections to peers close at once, so that they route around this node.
-    pub fn run(mut self) -> ClientSockets {
+    pub fn run(mut self) -> Stopped {
         let mut events = Events::with_capacity(EVENTS_MAX);
         while !self.is_over() {
             let timeout = self.timeout();
@@ -114,8 +120,8 @@ impl<'a> DataThread<'a> {
                 }
             }
         }
-        self.finish();
-        ClientSockets { _listeners: self.listeners, _clients: self.clients }
+        let confirmed_stores = self.finish();
+        Stopped { confirmed_stores, _listeners: self.listeners, _clients: self.clients }
     }
 
     fn turn(&mut self, events: &Events) {
@@ -411,8 +417,7 @@ impl<'a> DataThread<'a> {
 
     fn flush(&mut self) {
         self.clients.count_times(&self.cx);
-        if self.cx.publishing.is_active() {
-            let backlog_bytes = self.peers.broadcast(&mut self.cx);
+        if let Some(backlog_bytes) = self.peers.broadcast(&mut self.cx) {
             self.cx
                 .publishing
                 .on_flushed(backlog_bytes)
@@ -422,6 +427,10 @@ impl<'a> DataThread<'a> {
         self.peers.flush(&self.cx);
         self.clients.flush(&mut self.cx);
         self.route_task_events();
+        // Subscribers have gone with their connections.
+        if self.cx.shared.settings.channels.has_changes() {
+            self.cx.shared.mailboxes[0].notify();
+        }
     }
 
     fn is_over(&mut self) -> bool {
@@ -429,7 +438,10 @@ impl<'a> DataThread<'a> {
             Stage::Running => false,
             Stage::Now => true,
             // The thread has not been started, so nothing is in flight.
-            Stage::Stopping if self.cx.out.shards.is_empty() => true,
+            Stage::Stopping if self.cx.out.shards.is_empty() => {
+                self.cx.shared.done_thread_count.fetch_add(1, Ordering::AcqRel);
+                true
+            }
             Stage::Stopping => {
                 self.cx.now = self.cx.shared.clock.now();
                 if self.stopping_since.is_none() {
@@ -442,19 +454,33 @@ impl<'a> DataThread<'a> {
                     self.tasks.stop_waiting(&mut self.cx, &mut self.clients);
                 }
                 let since = *self.stopping_since.get_or_insert(self.cx.now.mono);
-                (self.clients.is_quiet() && self.tasks.is_empty()) || self.cx.now.mono >= since + STOP_TIMEOUT
+                self.are_all_done() || self.cx.now.mono >= since + STOP_TIMEOUT
             }
         }
     }
 
-    /// Answers all that is still open with what is known of it.
-    fn finish(&mut self) {
+    /// The threads end together. Replies come over the connections of any thread, and members would take a node for silent
+    /// that has connections left and no control plane.
+    fn are_all_done(&mut self) -> bool {
+        let is_confirmed = self.peers.confirm_broadcasts(&self.cx);
+        let is_quiet = self.clients.is_quiet() && self.tasks.is_empty() && !self.cx.publishing.has_queued();
+        let is_new = is_confirmed && is_quiet && !std::mem::replace(&mut self.is_done, true);
+        let count = self.cx.shared.done_thread_count.fetch_add(usize::from(is_new), Ordering::AcqRel);
+        count + usize::from(is_new) == self.cx.shared.mailboxes.len()
+    }
+
+    /// Answers all that is still open with what is known of it. Returns [`Stopped::confirmed_stores`].
+    fn finish(&mut self) -> Vec<u64> {
         self.cx.now = self.cx.shared.clock.now();
         self.drive_shards();
         self.flush();
+        // A step that is abandoned may be done all the same, and then its messages are lost.
+        let may_lose =
+            self.clients.may_publish() || self.tasks.may_publish() || self.cx.publishing.has_queued();
         self.clients.abandon(&self.cx);
         self.tasks.abandon();
         self.cx.shared.mailboxes[self.cx.thread].take(&mut self.mails);
         self.mails.drain(..).for_each(Mail::refuse);
+        if may_lose { Vec::new() } else { self.peers.confirmed_stores(&self.cx) }
     }
 }

@@ -15,6 +15,7 @@ mod bootstrap_guard;
 mod early_http;
 pub mod memory;
 pub mod shard_count;
+mod stop_mark;
 mod systemd;
 
 mod check;

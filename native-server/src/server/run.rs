@@ -7,7 +7,7 @@ use super::data_dir::cannot_open;
 use super::files::{self, FileShares};
 use super::memory;
 use super::options::{Addresses, ModeFlag};
-use super::{DataDir, ServerOptions, advertise, early_http};
+use super::{DataDir, ServerOptions, advertise, early_http, stop_mark};
 use crate::access::Access;
 use crate::admin::{self, Hub};
 use crate::budget::Budget;
@@ -16,9 +16,11 @@ use crate::clock::Clock;
 use crate::command::local::new_lineage;
 use crate::command::{NodeSettings, Sentinel};
 use crate::disk::{Disk, Quota};
+use crate::member_states::MemberStates;
+use crate::pubsub::Channels;
 use crate::reactor::{
-    ClientSockets, ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, READING,
-    Readers, ShardDriver, ShardMail, ShardTables, Shared, SharedShard, Stage, WAKER,
+    ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, READING, Readers,
+    ShardDriver, ShardMail, ShardTables, Shared, SharedShard, Stage, Stopped, WAKER,
 };
 use crate::reloads::{self, Part};
 use crate::tuning::Tuning;
@@ -145,8 +147,8 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     if options.bootstrap && !is_newborn && !Control::was_member(&kept) {
         heed_members(options, &shared, &sockets.peers, "no cluster was begun")?;
     }
-    shared.was_member.store(Control::was_member(&kept), std::sync::atomic::Ordering::Relaxed);
-    let seed = options.join.clone().filter(|_| !Control::was_member(&kept));
+    let was_member = Control::was_member(&kept);
+    let seed = options.join.clone().filter(|_| !was_member);
     if seed.is_some() {
         check_seed(options, addresses)?;
     } else {
@@ -154,6 +156,10 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
         shared.settings.access.adopt(&users)?;
     }
     let control = control(options, &shared.settings, clock, kept)?;
+    let confirmed_stores = stop_mark::take(data.root())?;
+    if was_member {
+        shared.before_restart.get_or_init(|| confirmed_stores);
+    }
     let _ = running.set(shared.clone());
     start_serving(&shared, shards, ControlStart { control, seed, peer_listener: sockets.peers });
     let admin =
@@ -161,13 +167,16 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     super::systemd::notify("READY=1");
     // The panic has said where; nothing may be answered from a machine in an unknown state.
     let join = |thread: JoinHandle<_>| thread.join().unwrap_or_else(|_| std::process::abort());
-    let clients: Vec<ClientSockets> = threads.into_iter().map(join).collect();
+    let stopped: Vec<Stopped> = threads.into_iter().map(join).collect();
     super::systemd::notify("STOPPING=1");
+    let mut confirmed_stores = stopped[0].confirmed_stores.clone();
+    confirmed_stores.retain(|store| stopped.iter().all(|thread| thread.confirmed_stores.contains(store)));
+    stop_mark::leave(data.root(), &confirmed_stores);
     close_shards(&shared);
     admin.end(&shared);
     tracing::info!("stopped");
     drop(signals);
-    drop(clients);
+    drop(stopped);
     match shared.failure() {
         None => Ok(()),
         Some(message) => Err(message.into()),
@@ -311,15 +320,17 @@ fn settings(
         if options.memory.is_some() { "" } else { " by default" },
         memory::text_of(budget.bytes_max() as u64),
     );
+    let channels = Arc::new(Channels::new(budget.bytes_max()));
     NodeSettings {
         name: options.name.clone(),
         store: OnceLock::new(),
         starts_standalone: options.mode == ModeFlag::Redis,
         listen: told(&sockets.clients, &options.listen, advertised.and_then(|advertised| advertised.port)),
         listen_plain: sockets.plain.as_ref().and_then(|plain| plain.local_addr().ok()),
-        sentinel: sockets.sentinel.as_ref().map(|_| Sentinel {
+        sentinel: sockets.sentinel.as_ref().map(|listener| Sentinel {
             name: options.sentinel_name.clone(),
-            channels: crate::pubsub::Channels::new(budget.bytes_max()).into(),
+            address: told(listener, options.listen_sentinel.as_deref().unwrap_or_default(), None),
+            channels: Channels::new(budget.bytes_max()).into(),
         }),
         admin: told(&sockets.admin, &options.admin, None),
         admin_names: options.admin_name.clone(),
@@ -329,7 +340,8 @@ fn settings(
         tuning: Tuning::new(options.tunables(), connections_limit).into(),
         slow_log: Arc::default(),
         monitors: crate::command::Monitors::new(budget.bytes_max()).into(),
-        channels: crate::pubsub::Channels::new(budget.bytes_max()).into(),
+        members: MemberStates::new(channels.clone()).into(),
+        channels,
         away_max: options.away_max.0,
         zone: options.zone.clone(),
         memory_bytes,
@@ -531,7 +543,7 @@ fn spawn_threads(
     plain: Option<TcpListener>,
     sentinel: Option<TcpListener>,
     peers: &TcpListener,
-) -> Result<Vec<JoinHandle<ClientSockets>>, String> {
+) -> Result<Vec<JoinHandle<Stopped>>, String> {
     let failed = |error: std::io::Error| format!("a data thread cannot be started: {error}");
     let me = shared.greeting(random()?, peers.local_addr().map_err(failed)?);
     let mut listeners =

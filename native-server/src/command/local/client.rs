@@ -2,7 +2,7 @@
 
 use super::Next;
 use crate::command::arguments::{CommandError, arity_of, err, integer, is, syntax, unknown_subcommand};
-use crate::command::client::ClientInfo;
+use crate::command::client::{ClientInfo, ListedClient};
 use crate::command::node::NodeFacts;
 use crate::command::session::{ReplyMode, Session};
 use crate::command::table::Spec;
@@ -51,7 +51,7 @@ pub fn client(
             }
             out.ok();
         }
-        (b"list", _) => list(args, node, out)?,
+        (b"list", _) => list_clients(args, node, Vec::new(), out)?,
         (b"kill", 3..) => return kill(args, session, node, out),
         (b"unblock", 3 | 4) => unblock(args, node, out)?,
         (b"reply", 3) => {
@@ -96,33 +96,40 @@ fn unblock(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Resul
 /// Whether a client is one of those meant.
 type Filter = Box<dyn Fn(&ClientInfo) -> bool>;
 
-/// The clients that `CLIENT … TYPE` of this word means. None is a replica or a master.
-fn of_type(word: &[u8]) -> Result<Filter, CommandError> {
+/// Tells by whether a client subscribes if `CLIENT … TYPE` of this word means it. None is a replica or a master.
+fn of_type(word: &[u8]) -> Result<impl Fn(bool) -> bool + use<>, CommandError> {
     let known = ["normal", "master", "replica", "slave", "pubsub"];
     if !known.iter().any(|known| is(word, known)) {
         return Err(err(format!("Unknown client type '{}'", String::from_utf8_lossy(word))));
     }
     let (is_normal, is_pubsub) = (is(word, "normal"), is(word, "pubsub"));
-    Ok(Box::new(move |client| if client.is_subscriber() { is_pubsub } else { is_normal }))
+    Ok(move |is_subscriber| if is_subscriber { is_pubsub } else { is_normal })
 }
 
-fn list(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Result<(), CommandError> {
-    let fits: Filter = match args.len() {
-        2 => Box::new(|_| true),
-        4 if is(args.get(2), "type") => of_type(args.get(3))?,
+/// `CLIENT LIST`, with these clients of other nodes behind those of this one.
+pub fn list_clients(
+    args: Args<'_>,
+    node: &dyn NodeFacts,
+    others: Vec<ListedClient>,
+    out: &mut Replies<'_>,
+) -> Result<(), CommandError> {
+    let fits: Box<dyn Fn(u64, bool) -> bool> = match args.len() {
+        2 => Box::new(|_, _| true),
+        4 if is(args.get(2), "type") => {
+            let is_of_type = of_type(args.get(3))?;
+            Box::new(move |_, is_subscriber| is_of_type(is_subscriber))
+        }
         4.. if is(args.get(2), "id") => {
             let ids: Result<Vec<i64>, CommandError> = args.from(3).iter().map(integer).collect();
             let ids = ids.map_err(|_| err("Invalid client ID"))?;
-            Box::new(move |client| ids.contains(&(client.id as i64)))
+            Box::new(move |id, _| ids.contains(&(id as i64)))
         }
         _ => return Err(syntax()),
     };
-    let mut text = String::new();
-    for client in node.clients().iter().filter(|client| fits(client)) {
-        text.push_str(&client.line(node.now_us()));
-        text.push('\n');
-    }
-    out.verbatim(&text);
+    let own = node.clients().into_iter().filter(|client| fits(client.id, client.is_subscriber()));
+    let others = others.into_iter().filter(|client| fits(client.id, client.is_subscriber));
+    let lines = own.map(|client| client.line(node.now_us())).chain(others.map(|client| client.line));
+    out.verbatim(&lines.map(|line| line + "\n").collect::<String>());
     Ok(())
 }
 
@@ -146,7 +153,8 @@ fn kill_filters(args: Args<'_>, node: &dyn NodeFacts) -> Result<(Vec<Filter>, bo
         } else if is(word, "laddr") {
             wanted.push(Box::new(move |client| client.laddr.to_string() == value));
         } else if is(word, "type") {
-            wanted.push(of_type(bytes)?);
+            let is_of_type = of_type(bytes)?;
+            wanted.push(Box::new(move |client| is_of_type(client.is_subscriber())));
         } else if is(word, "user") {
             if node.settings().access.user(bytes).is_none() {
                 return Err(err(format!("No such user '{value}'")));

@@ -176,7 +176,11 @@ fn write_section(
         }
         "cluster" => line("cluster_enabled", &u8::from(is_cluster)),
         "keyspace" => {
-            for (KeyspaceId(id), KeyCount { keys, expiring, expiring_ms, .. }) in &load.keyspaces {
+            let mut keyspaces = load.keyspaces;
+            if let Some(view) = node.view() {
+                settings.members.add_keyspaces(view, &mut keyspaces);
+            }
+            for (KeyspaceId(id), KeyCount { keys, expiring, expiring_ms, .. }) in &keyspaces {
                 if *keys > 0 {
                     let (expires, avg_ttl) = (expiring.min(keys), expiring_ms / expiring.max(&1));
                     line(

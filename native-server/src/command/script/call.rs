@@ -5,6 +5,7 @@ use super::value::Value;
 use super::{Script, Scripts, lua};
 use crate::access::User;
 use crate::command::arguments::{CommandError, err, integer, is};
+use crate::command::census::Census;
 use crate::command::copies;
 use crate::command::description::unsupported;
 use crate::command::local::ServerInfo;
@@ -89,7 +90,7 @@ pub fn compilation_of(script: &Script, is_loaded: bool) -> value::Script {
 pub struct Lua<'a> {
     /// Finds a user by its name.
     pub users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>,
-    /// For the number of a message's receivers.
+    /// For the numbers of subscribers.
     pub channels: &'a Channels,
     /// Describes this node to a script in that database.
     pub server: &'a dyn Fn(KeyspaceId) -> ServerInfo,
@@ -243,6 +244,9 @@ impl Commands<'_, '_> {
             }
             (Verb::Select, [number]) if self.has_protocol_6 => self.select(number),
             (Verb::Info, sections) if self.has_protocol_6 => self.info(sections),
+            (Verb::PubSub, _) if self.has_protocol_6 && command.name != "pubsub|help" => {
+                self.count_subscribers(&Census::parse(spec, args().as_args())?)
+            }
             // What a script writes has no copy before the script ends.
             (Verb::Wait | Verb::WaitAof, _) => {
                 copies::check_arguments(spec.verb, args().as_args(), 0)?;
@@ -294,6 +298,12 @@ impl Commands<'_, '_> {
             return Err(err(format!("{NOT_ALLOWED}: 'info' has only one section here; use INFO server")));
         }
         Ok(Response::Value((self.lua.server)(self.draft.keyspace).text().into()))
+    }
+
+    fn count_subscribers(&mut self, census: &Census) -> Result<Response, CommandError> {
+        let counts = census.known_counts(self.lua.channels);
+        let charged = self.draft.charge(counts.keys().map(|name| units_of(name.len())).sum());
+        self.unless_stopped(charged).map(|()| census.answer(&counts))
     }
 
     fn publish(&mut self, spec: &Spec, args: Args<'_>) -> Result<Response, CommandError> {

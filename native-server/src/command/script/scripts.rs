@@ -1,7 +1,8 @@
-//! The scripts that clients have loaded, by the SHA-1 of their text. Each node has its own; clients send a text again that a
-//! node does not know.
+//! The scripts that clients have loaded, by the SHA-1 of their text. Each node has its own, and with `--mode redis`
+//! copies of those of the other nodes. Clients send a text again that a node does not know.
 
 use crate::command::arguments::{CommandError, err};
+use bytes::Bytes;
 use sha1::{Digest, Sha1};
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -19,7 +20,7 @@ pub struct Script {
     /// The SHA-1 of its text in hexadecimal digits.
     pub name: String,
     /// Lua 5.1.
-    pub text: bytes::Bytes,
+    pub text: Bytes,
 }
 
 impl Script {
@@ -69,9 +70,32 @@ pub struct Scripts(Mutex<Known>);
 struct Known {
     loaded: HashMap<String, Arc<Script>>,
     loaded_bytes: usize,
-    passing: HashMap<String, Arc<Script>>,
-    passing_bytes: usize,
+    passing: Recent,
+    /// Loaded at other nodes. They have a limit of their own, so that they cannot make a `SCRIPT LOAD` fail here.
+    copies: Recent,
+    /// Texts that the other nodes are still to get.
+    unsent: Vec<Bytes>,
+}
+
+/// Scripts of which the oldest are forgotten at a limit.
+#[derive(Debug, Default)]
+struct Recent {
+    scripts: HashMap<String, Arc<Script>>,
+    bytes: usize,
     order: VecDeque<String>,
+}
+
+impl Recent {
+    fn add(&mut self, script: Arc<Script>, count_max: usize, bytes_max: usize) {
+        self.bytes += script.text.len();
+        while (self.order.len() >= count_max || self.bytes > bytes_max)
+            && let Some(oldest) = self.order.pop_front()
+        {
+            self.bytes -= self.scripts.remove(&oldest).map_or(0, |script| script.text.len());
+        }
+        self.order.push_back(script.name.clone());
+        self.scripts.insert(script.name.clone(), script);
+    }
 }
 
 /// The name of a text.
@@ -92,11 +116,11 @@ impl Scripts {
     pub fn load(&self, text: &[u8], is_for_good: bool) -> Result<Arc<Script>, CommandError> {
         let name = name_of(text);
         self.with(|known| {
-            let found = known.loaded.get(&name).or_else(|| known.passing.get(&name).filter(|_| !is_for_good));
+            let found = known.loaded.get(&name).or_else(|| known.passing.scripts.get(&name).filter(|_| !is_for_good));
             if let Some(script) = found {
                 return Ok(script.clone());
             }
-            let script = Arc::new(Script { name: name.clone(), text: bytes::Bytes::copy_from_slice(text) });
+            let script = Arc::new(Script { name: name.clone(), text: Bytes::copy_from_slice(text) });
             if is_for_good {
                 if known.loaded.len() >= LOADED_MAX || known.loaded_bytes + text.len() > LOADED_BYTES_MAX {
                     return Err(err("not done: too many scripts are loaded; run SCRIPT FLUSH, and pass varying values as arguments"));
@@ -104,14 +128,7 @@ impl Scripts {
                 known.loaded_bytes += text.len();
                 known.loaded.insert(name, script.clone());
             } else {
-                known.passing_bytes += text.len();
-                while (known.order.len() >= PASSING_MAX || known.passing_bytes > PASSING_BYTES_MAX)
-                    && let Some(oldest) = known.order.pop_front()
-                {
-                    known.passing_bytes -= known.passing.remove(&oldest).map_or(0, |script| script.text.len());
-                }
-                known.order.push_back(name.clone());
-                known.passing.insert(name, script.clone());
+                known.passing.add(script.clone(), PASSING_MAX, PASSING_BYTES_MAX);
             }
             Ok(script)
         })
@@ -119,17 +136,56 @@ impl Scripts {
     /// The script of that name, in any case.
     pub fn get(&self, name: &[u8]) -> Option<Arc<Script>> {
         let name = std::str::from_utf8(name).ok()?.to_ascii_lowercase();
-        self.with(|known| known.loaded.get(&name).or_else(|| known.passing.get(&name)).cloned())
+        let find = |known: &mut Known| {
+            [&known.loaded, &known.passing.scripts, &known.copies.scripts]
+                .iter()
+                .find_map(|all| all.get(&name).cloned())
+        };
+        self.with(find)
     }
+
+    /// Notes a script that the other nodes are to get.
+    pub fn share(&self, script: &Script) {
+        self.with(|known| known.unsent.push(script.text.clone()));
+    }
+
+    /// Takes the texts of those.
+    pub fn take_unsent(&self) -> Vec<Bytes> {
+        self.with(|known| std::mem::take(&mut known.unsent))
+    }
+
+    /// Remembers a text that was loaded at another node.
+    pub fn keep_copy(&self, text: Bytes) {
+        let name = name_of(&text);
+        self.with(|known| {
+            if !known.copies.scripts.contains_key(&name) {
+                known.copies.add(Arc::new(Script { name, text }), LOADED_MAX, LOADED_BYTES_MAX);
+            }
+        });
+    }
+
+    /// The texts that were loaded here or elsewhere, as many as fit into `bytes_max`.
+    pub fn loaded_texts(&self, mut bytes_max: usize) -> Vec<Bytes> {
+        self.with(|known| {
+            let copies = known.copies.scripts.values().filter(|it| !known.loaded.contains_key(&it.name));
+            let texts = known.loaded.values().chain(copies).map(|script| script.text.clone());
+            texts
+                .filter(|text| bytes_max.checked_sub(text.len()).map(|left| bytes_max = left).is_some())
+                .collect()
+        })
+    }
+
     /// How many there are.
     pub fn count(&self) -> usize {
         self.with(|known| {
-            known.loaded.len() + known.passing.keys().filter(|name| !known.loaded.contains_key(*name)).count()
+            let (passing, copies) = (&known.passing.scripts, &known.copies.scripts);
+            let others = passing.keys().chain(copies.keys().filter(|name| !passing.contains_key(*name)));
+            known.loaded.len() + others.filter(|name| !known.loaded.contains_key(*name)).count()
         })
     }
-    /// Forgets all.
+    /// Forgets all. The other nodes keep theirs.
     pub fn clear(&self) {
-        self.with(|known| *known = Known::default());
+        self.with(|known| *known = Known { unsent: std::mem::take(&mut known.unsent), ..Known::default() });
     }
 }
 
@@ -149,6 +205,17 @@ mod tests {
         assert!(is_known("return 0") && !is_known("return 1") && is_known("return 2"));
         scripts.clear();
         assert!(!is_known("return 0"));
+    }
+
+    #[test]
+    fn copies_forget_the_oldest_and_leave_room_for_own_scripts() {
+        let scripts = Scripts::default();
+        (0..=LOADED_MAX).for_each(|number| scripts.keep_copy(format!("return {number}").into()));
+        let is_known = |text: &str| scripts.get(name_of(text.as_bytes()).as_bytes()).is_some();
+        assert!(!is_known("return 0") && is_known("return 1"));
+        assert!(scripts.load(b"return 'own'", true).is_ok());
+        assert_eq!(scripts.count(), LOADED_MAX + 1);
+        assert_eq!(scripts.loaded_texts(12), ["return 'own'"]);
     }
 
     #[test]

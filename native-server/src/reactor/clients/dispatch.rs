@@ -1,6 +1,7 @@
 //! Reads the commands of one connection at a time, and starts what each command's plan says. The [`Dispatcher`] is the
 //! state that this changes beside the connection and the outbox.
 
+use super::held::HeldAnswers;
 use super::requests::{publish_next, start_task};
 use super::{Connections, batches, queued};
 use crate::command::{
@@ -48,6 +49,7 @@ pub struct Dispatcher {
     /// Connections that had to stop parsing or reading, and may continue.
     pub ready: WorkList,
     pub large: LargeWrites,
+    pub held: HeldAnswers,
     /// Commands answered in this turn.
     pub answered: Vec<Timing>,
     /// Commands started in this turn.
@@ -191,6 +193,7 @@ impl Dispatcher {
             }
         }
         let (stats, now_ms) = (&cx.shared.stats, cx.now.wall.as_millis());
+        let sequence = connection.pipeline.next_sequence();
         let ((command, row), what) =
             connection.pipeline.plan(&mut connection.session, stats, |session, out| {
                 let begin = out.position();
@@ -208,6 +211,7 @@ impl Dispatcher {
                 ((command, row), what)
             });
         connection.latest_row = row;
+        self.held.on_planned(cx, connection, sequence);
         match &what {
             _ if !command.is_some_and(|command| command.spec().may_write) => {}
             Plan::Ask { op: Op::Put { w, .. } | Op::Delete { w, .. }, .. } => note_write(cx, connection, *w),

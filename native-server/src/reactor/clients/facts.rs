@@ -38,6 +38,7 @@ impl NodeFacts for Context<'_> {
                 .connection_total
                 .load(Ordering::Relaxed)
                 .saturating_sub(connections_before),
+            keyspaces: self.shared.key_counts(),
             scripts: Scripts::of_process().count() as u64,
             ..NodeLoad::default()
         };
@@ -57,12 +58,6 @@ impl NodeFacts for Context<'_> {
             load.is_refusing |= shard.is_refusing();
         }
         for counters in self.shared.shard_counters() {
-            for (keyspace, found) in counters.keyspaces {
-                let count = load.keyspaces.entry(keyspace).or_default();
-                count.keys += found.keys;
-                count.expiring += found.expiring;
-                count.expiring_ms = count.expiring_ms.saturating_add(found.expiring_ms);
-            }
             load.keys += counters.keys;
             load.gets += counters.gets;
             load.puts += counters.puts;

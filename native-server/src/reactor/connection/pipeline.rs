@@ -94,6 +94,8 @@ pub enum Pending {
         is_silent: bool,
     },
     Ready(Encoded),
+    /// Holds back the answers behind it, until [`Pipeline::release`].
+    Held,
 }
 
 /// What is needed to count the time of a command, and to put it into the slow log.
@@ -433,7 +435,8 @@ impl Pipeline {
             self.later_bytes -= self.deferred.remove(at).bytes;
         }
     }
-    /// Plans a command. If `plan` answers it at once, that answer goes behind those of the earlier commands.
+    /// Plans a command. If `plan` answers it at once, that answer goes behind those of the earlier commands. If the
+    /// session then awaits the members, the next sequence goes to a [`Pending::Held`].
     #[inline]
     pub fn plan<V>(
         &mut self,
@@ -441,14 +444,24 @@ impl Pipeline {
         stats: &Stats,
         plan: impl FnOnce(&mut Session, &mut Replies<'_>) -> (V, Plan),
     ) -> (V, Plan) {
-        let (before, is_first, start) = (session.reply_mode, self.ring.is_empty(), self.output.tail.len());
+        let (before, mut is_first, start) =
+            (session.reply_mode, self.ring.is_empty(), self.output.tail.len());
         let mut later = Vec::new();
         let mut out =
             Replies::new(if is_first { &mut self.output.tail } else { &mut later }, session.protocol);
         let begin = out.position();
         let planned = plan(session, &mut out);
-        if matches!(planned.1, Plan::Answered | Plan::Pushed | Plan::AnsweredAndClose) {
+        let is_answered = matches!(planned.1, Plan::Answered | Plan::Pushed | Plan::AnsweredAndClose);
+        if is_answered {
             stats.said(&out, begin);
+        }
+        if session.awaits_members {
+            self.ring.push_back(Pending::Held);
+            if std::mem::take(&mut is_first) {
+                later = self.output.tail.split_off(start);
+            }
+        }
+        if is_answered {
             let is_silent = silence(before, &mut session.reply_mode) && !matches!(planned.1, Plan::Pushed);
             if is_first {
                 self.output.tail.truncate(if is_silent { start } else { usize::MAX });
@@ -496,7 +509,7 @@ impl Pipeline {
             Pending::Task { timing, protocol, is_silent } => {
                 (None, timing, *protocol, *is_silent, Effect::None, 0)
             }
-            Pending::Ready(_) => return false,
+            Pending::Ready(_) | Pending::Held => return false,
         };
         answered.push(*timing);
         let encode = |mut out: Replies<'_>| {
@@ -540,6 +553,17 @@ impl Pipeline {
         }
         true
     }
+
+    /// Lets the answers behind the [`Pending::Held`] of that sequence go.
+    pub fn release(&mut self, sequence: u32) {
+        let index = self.index_of(sequence);
+        if let Some(held @ Pending::Held) = self.ring.get_mut(index) {
+            *held = Pending::Ready(Encoded::default());
+            self.output_ready();
+            self.window = (self.window + 2).min(WINDOW_MAX);
+        }
+    }
+
     /// Moves the answers that wait for no earlier one to the output.
     fn output_ready(&mut self) {
         while let Some(Pending::Ready(ready)) = self.ring.front_mut() {
@@ -571,6 +595,7 @@ impl Pipeline {
             self.answer(sequence, 0, stats, &mut Vec::new(), |_, out| refuse(&NOT_BEGUN, None, out));
         }
         for sequence in self.base..self.next_sequence() {
+            self.release(sequence);
             let refusal = match self.ring.get(self.index_of(sequence)) {
                 Some(Pending::Request { effect: Effect::Read, .. }) => UNANSWERED_READ,
                 _ => UNANSWERED_WRITE,

@@ -94,7 +94,9 @@ fn an_oversized_string_is_read_in_parts_only() {
     for line in ["get k", "mget none k", "getrange k 0 -1", "getdel k", "set k v get", "incr k"] {
         assert_eq!(partition.answer(line), Ok(Response::error(OVERSIZED)), "{line}");
     }
-    assert!(is_error(&partition.answer("setrange k 536870912 x").unwrap()));
+    for line in ["setrange k 536870912 x", ".load k string 0 0  1 a", ".load k string 0 0  2 600000000 a"] {
+        assert!(is_error(&partition.answer(line).unwrap()), "{line}");
+    }
     assert_eq!(partition.records, before.records);
     let end = partition.answer("getrange k -5 -1").unwrap();
     assert_eq!(end.items().next(), Some(Item::Bulk(b"\0abcd")));

@@ -41,6 +41,7 @@ impl Node {
             admin: address.to_string(),
             admin_names: Vec::new(),
             channels: crate::pubsub::Channels::new(0).into(),
+            members: crate::member_states::MemberStates::new(crate::pubsub::Channels::new(0).into()).into(),
             listen_plain: None,
             sentinel: None,
             peer: address.to_string(),

@@ -1,0 +1,40 @@
+//! Lets a data thread wait until the other members have this node's state as it is now.
+//!
+//! Whoever has changed the state draws a ticket. Thread 0 reads the latest ticket, then sends all changes, and has the
+//! members that are up confirm them. So each ticket up to that one is confirmed.
+
+use super::mailbox::Mailbox;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+
+/// See the module.
+#[derive(Debug, Default)]
+pub struct Confirmations {
+    requested: AtomicU64,
+    confirmed: AtomicU64,
+}
+
+impl Confirmations {
+    /// Draws a ticket, and wakes thread 0.
+    pub fn request(&self, mailboxes: &[Mailbox]) -> u64 {
+        let ticket = self.requested.fetch_add(1, SeqCst) + 1;
+        mailboxes[0].notify();
+        ticket
+    }
+
+    /// The latest ticket.
+    #[inline]
+    pub fn requested(&self) -> u64 {
+        self.requested.load(SeqCst)
+    }
+
+    /// Confirms all tickets up to this one, and wakes the threads if that is news.
+    pub fn confirm(&self, ticket: u64, mailboxes: &[Mailbox]) {
+        if self.confirmed.fetch_max(ticket, SeqCst) < ticket {
+            mailboxes.iter().for_each(Mailbox::notify);
+        }
+    }
+
+    pub fn is_confirmed(&self, ticket: u64) -> bool {
+        self.confirmed.load(SeqCst) >= ticket
+    }
+}
