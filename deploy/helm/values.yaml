@@ -42,7 +42,7 @@ tls:
 plain:
   enabled: false
 
-# Each pod answers as a Redis Sentinel at NAME-N.NAME-nodes:26379: see docs/clients.md.
+# Redis Sentinels at NAME:26379, and for each pod at NAME-N.NAME-nodes.NAMESPACE.svc:26379: see docs/clients.md.
 sentinel:
   enabled: false
   name: mymaster

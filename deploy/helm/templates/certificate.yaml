@@ -15,6 +15,8 @@ spec:
     - {{ $name }}.{{ .Release.Namespace }}.svc
     - {{ $name }}
     - "*.{{ $name }}-nodes.{{ .Release.Namespace }}.svc"
+    - {{ $name }}.{{ .Release.Namespace }}.svc.cluster.local
+    - "*.{{ $name }}-nodes.{{ .Release.Namespace }}.svc.cluster.local"
     - {{ include "kvorum.peerName" . }}
     # For `kubectl exec` and `kubectl port-forward`.
     - localhost

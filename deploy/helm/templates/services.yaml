@@ -35,3 +35,6 @@ spec:
     {{- if (.Values.plain).enabled }}
     - { name: plain, port: 6379 }
     {{- end }}
+    {{- if (.Values.sentinel).enabled }}
+    - { name: sentinel, port: 26379 }
+    {{- end }}

@@ -108,6 +108,34 @@ fn each_dependency_has_names_and_a_check_of_its_own() {
 }
 
 #[test]
+fn the_service_and_both_certificates_cover_the_sentinels() {
+    let Some(folder) = folder_of("helm") else { return };
+    let values = "sentinel.enabled=true,tls.certManager.enabled=true,tls.certManager.issuerRef.name=issuer";
+    let render = |file: &str| {
+        run(folder.join("helm"), &["template", "kvorum", "deploy/helm", "--set", values, "--show-only", file])
+    };
+    assert_eq!(render("templates/services.yaml").matches("{ name: sentinel, port: 26379 }").count(), 2);
+    let managed = render("templates/certificate.yaml");
+
+    let (certs, page) = (tempfile::tempdir().unwrap(), read("docs/kubernetes.md"));
+    let documented = page.lines().find(|line| line.starts_with("kvorum cert node")).unwrap();
+    let (place, kvorum) = (certs.path().display(), binary().display().to_string());
+    let line = documented.replacen("kvorum", &kvorum, 1);
+    run("bash", &["-c", &format!("cd {place} && {kvorum} cert ca --certs ca && {line}")]);
+    let certificate = format!("{place}/node/node.crt");
+    for end in ["default.svc", "default.svc.cluster.local"] {
+        assert!(
+            managed.contains(&format!("- kvorum.{end}\n"))
+                && managed.contains(&format!("*.kvorum-nodes.{end}\""))
+        );
+        for host in [format!("kvorum.{end}"), format!("kvorum-2.kvorum-nodes.{end}")] {
+            let said = run("openssl", &["x509", "-in", &certificate, "-noout", "-checkhost", &host]);
+            assert!(said.contains("does match"), "{said}");
+        }
+    }
+}
+
+#[test]
 fn the_chart_takes_numbers_and_quoted_booleans_as_they_are_meant() {
     let Some(folder) = folder_of("helm") else { return };
     let values = r#"podAnnotations={"build":20261231,"share":0.5},skipUpgradeCheck="false""#;
