@@ -1,8 +1,10 @@
-//! The Sentinel port. `queues` has real clients that fail over through it.
+//! The Sentinel port. `queues` and `recipes` have real clients that fail over through it.
 
 use crate::access::certificates;
 use crate::stock_clients::run;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::network::far::{FarHost, NEAR};
+use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::{Node, PATIENCE, complaint, free_address};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
@@ -136,4 +138,93 @@ fn the_sentinel_port_has_the_tls_and_the_users_of_the_clients_port() {
     let as_user = |line: &str| cli(address, &format!("--user app -a another-long-secret {line}"));
     until_true(PATIENCE, "it names itself", || as_user("SENTINEL MASTERS").contains("mymaster"));
     assert!(cli(address, "-a a-long-secret-of-this-test GET k").starts_with("ERR unknown command"));
+}
+
+fn master_of(node: &Node) -> Reply {
+    ask(&mut connect(node), "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")
+}
+
+/// The ports of the other Sentinels with their flags, sorted.
+fn others_of(node: &Node) -> Vec<[String; 2]> {
+    let listed = ask(&mut connect(node), "SENTINEL SENTINELS mymaster");
+    let fields = |other: &Reply| ["port", "flags"].map(|name| other.field(name).unwrap().text().unwrap());
+    let mut others: Vec<_> = listed.items().iter().map(fields).collect();
+    others.sort();
+    others
+}
+
+fn listed(nodes: &[(&Node, &str)]) -> Vec<[String; 2]> {
+    let mut others: Vec<_> = nodes
+        .iter()
+        .map(|(node, flags)| [sentinel_address(node).port().to_string(), flags.to_string()])
+        .collect();
+    others.sort();
+    others
+}
+
+#[test]
+fn sentinels_list_each_other_and_in_redis_mode_name_one_master() {
+    let mut cluster = start_with_sentinels(3, &["--partitions", "64", "--mode", "redis"]);
+    for (at, node) in cluster.nodes.iter().enumerate() {
+        let others = listed(&[1, 2].map(|step| (&cluster[(at + step) % 3], "sentinel")));
+        until_true(PATIENCE, "it lists the others", || others_of(node) == others);
+        until_true(PATIENCE, "it names the first member", || master_of(node) == address_of(&cluster[0]));
+        let master = ask(&mut connect(node), "SENTINEL MASTER mymaster");
+        assert_eq!(master.field("num-other-sentinels"), Some(&Reply::bulk("2")));
+        assert!(ask(&mut connect(node), "INFO sentinel").text().unwrap().contains("sentinels=3"));
+    }
+
+    // The loss of a node that is not the master is no event.
+    let mut listener = connect(&cluster[1]);
+    ask(&mut listener, "SUBSCRIBE +switch-master");
+    cluster[2].kill();
+    let with_dead = listed(&[(&cluster[0], "sentinel"), (&cluster[2], "s_down,sentinel,disconnected")]);
+    until_true(PATIENCE, "the dead one stays listed", || others_of(&cluster[1]) == with_dead);
+    cluster.spawn(2);
+    cluster.wait_whole();
+
+    cluster[0].kill();
+    let first = cluster[0].listen.port().to_string();
+    let event = listener.receive().unwrap().items()[2].text().unwrap();
+    let words: Vec<&str> = event.split(' ').collect();
+    assert_eq!(words[2], first, "{event}");
+    let successor =
+        cluster.nodes[1..].iter().find(|node| node.listen.port().to_string() == words[4]).unwrap();
+    for node in &cluster.nodes[1..] {
+        until_true(PATIENCE, "it names the successor", || master_of(node) == address_of(successor));
+    }
+    let mut staying = successor.client();
+    cluster.spawn(0);
+    let event = listener.receive().unwrap().items()[2].text().unwrap();
+    assert!(event.ends_with(&first), "{event}");
+    assert_eq!(ask(&mut staying, "PING").text().unwrap(), "PONG");
+}
+
+#[test]
+fn the_nodes_of_a_ring_list_each_other_and_name_themselves() {
+    let cluster = start_with_sentinels(2, &["--partitions", "64"]);
+    for (node, other) in [(&cluster[0], &cluster[1]), (&cluster[1], &cluster[0])] {
+        until_true(PATIENCE, "it lists the other", || others_of(node) == listed(&[(other, "sentinel")]));
+        wait_until_it_names_itself(node);
+    }
+}
+
+/// As where each application has a node beside it. Here both hosts share their loopback address.
+#[test]
+fn the_loopback_address_of_another_machine_is_neither_named_nor_listed() {
+    in_own_network(
+        "sentinel::the_loopback_address_of_another_machine_is_neither_named_nor_listed",
+        |network| {
+            let _far = FarHost::new(network);
+            let flags = ["--partitions", "64", "--mode", "redis", "--insecure-without-auth"];
+            let cluster = Cluster::empty().start_with(2, &flags, |node| {
+                node.peer.set_ip(if node.name == "n1" { NEAR.peers } else { NEAR.clients }.into());
+                node.variables.push((VARIABLE, free_address().to_string()));
+            });
+            until_true(PATIENCE, "it has the state of the other", || {
+                cluster[1].client().ask(&["PUBLISH", "a", "b"]).unwrap() == Reply::Integer(0)
+            });
+            assert_eq!((master_of(&cluster[1]), others_of(&cluster[1])), (address_of(&cluster[1]), vec![]));
+        },
+    );
 }
