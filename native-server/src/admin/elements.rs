@@ -19,12 +19,16 @@ use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, from_hex, to_hex};
 use kvorum_core::data::{Op, Refusal, Reply};
 use kvorum_core::ring::Mode;
-use kvorum_core::value::{Call, Item, Kind, is_group_row};
+use kvorum_core::value::{Call, Item, Kind, is_group_row, is_oversized, without_zeros};
 use serde::{Deserialize, Serialize};
 
 /// Elements of a page, unless a request says otherwise, and at most. The core also ends a page at about 256 KiB.
 pub const COUNT_DEFAULT: u32 = 1_024;
 const COUNT_MAX: u32 = 4_096;
+/// A string is cut into runs of the size of a node's chunks.
+const RUN_BYTES: usize = 2 << 10;
+/// An imported string is stored without its zeros if it has so many bytes, and at most a quarter of its runs have others.
+const SPARSE_BYTES_MIN: usize = 64 << 10;
 
 /// Some elements of a collection, in the order of its type.
 #[derive(Debug, Serialize, Deserialize)]
@@ -165,6 +169,37 @@ pub fn load_op(entry: &Entry) -> Result<(Op, bool), String> {
         counts.iter().zip(elements.iter().chain(groups.iter())).flat_map(|(count, words)| count.chain(words));
     let words = std::iter::once(&entry.key[..]).chain(head.map(str::as_bytes)).chain(words);
     Ok((Op::call(Call::new(Call::of(".load", &[]).definition, words)), offset > 0))
+}
+
+/// Cuts the bytes of a string from `start` on into elements, each an offset and bytes. Zeros are left out.
+pub fn runs_of(start: u64, bytes: &[u8]) -> impl Iterator<Item = (String, &[u8])> {
+    let runs = (start..).step_by(RUN_BYTES).zip(bytes.chunks(RUN_BYTES));
+    runs.filter_map(|(offset, run)| {
+        without_zeros(run).map(|at| ((offset + at.start as u64).to_string(), &run[at]))
+    })
+}
+
+/// Returns an entry that writes a string without its zeros, if it is mostly those. Files and other servers have a bitmap of up
+/// to 16 MiB as one value.
+pub fn sparse_entry(admin: &Admin, keyspace: KeyspaceId, entry: &Entry) -> Option<Entry> {
+    let length = entry.value.len();
+    let takes_parts =
+        || admin.is_strong(keyspace) && admin.shared.view().is_some_and(|view| view.allows_protocol_6());
+    if length < SPARSE_BYTES_MIN || is_oversized(length as u64) || !takes_parts() {
+        return None;
+    }
+    let count_max = length / RUN_BYTES / 4;
+    let runs: Vec<_> = runs_of(0, &entry.value).take(count_max + 1).collect();
+    if runs.len() > count_max {
+        return None;
+    }
+    let mut part = Part::default();
+    for (offset, bytes) in [(length.to_string(), &[][..])].into_iter().chain(runs) {
+        part.elements.push_word(offset.as_bytes());
+        part.elements.push_word(bytes);
+        part.elements.end_element();
+    }
+    part.into_entry(entry.key.clone(), Kind::Chunked, entry.expires_at_ms)
 }
 
 /// Refuses a keyspace that cannot hold collections. One that is not known is left to the shard, which says why.

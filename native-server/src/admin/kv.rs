@@ -2,7 +2,7 @@
 //! The body of `/bulk` is a sequence of [`Entry`], which `kvorum import` writes.
 
 use super::budget::Room;
-use super::elements::{check_keyspace, load_op};
+use super::elements::{check_keyspace, load_op, sparse_entry};
 use super::keyspaces::Within;
 use super::login::permit_elements;
 use super::{Admin, percent_decode, problem};
@@ -347,6 +347,7 @@ pub async fn bulk(
                 Ok((Op::Delete { key: Bytes::copy_from_slice(&entry.key), context: None, w: None }, false))
             }
             Kind::String if entry.sibling > 0 => sibling_of(&admin, keyspace, &entry).map(|put| (put, true)),
+            Kind::String if let Some(sparse) = sparse_entry(&admin, keyspace, &entry) => load_op(&sparse),
             Kind::String => Ok((put_of(&entry, None), false)),
             _ => takes_collections.clone().and_then(|()| load_op(&entry)),
         };

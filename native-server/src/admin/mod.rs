@@ -58,7 +58,7 @@ mod loss;
 pub use clock::ClockReport;
 pub use compaction::Compaction;
 pub use early::answer_early;
-pub use elements::{Found, Page, Part, described, found_in, page_op};
+pub use elements::{Found, Page, Part, described, found_in, page_op, runs_of};
 pub use events::Hub;
 pub use kv::{BulkReply, ENTRY_KEY_BYTES_MAX, Entry, SIBLING_MAX, read_entries, write_entry};
 pub use loss::{DroppedAt, LossPlan};

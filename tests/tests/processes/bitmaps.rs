@@ -83,3 +83,19 @@ fn a_long_bitmap_of_redis_is_copied_and_compared() {
         assert!(said.contains("the values differ"), "{said}");
     }
 }
+
+#[test]
+fn a_bitmap_that_travels_as_one_value_is_stored_sparsely_again() {
+    let cluster = Cluster::start(1, &["--mode", "redis", "--partitions", "64"]);
+    let (url, file) = (cluster[0].url(), cluster.root().join("keys.jsonl").display().to_string());
+    let (mut source, mut target) = (client(&cluster[0], "0"), client(&cluster[0], "1"));
+    converse(&mut source, "SETBIT seen 9 1 => 0\nSETBIT seen 5000000 1 => 0\nSETBIT seen 8000000 0 => 0");
+    converse(&mut source, "EXPIRE seen 9000 => 1");
+    converse(&mut target, "SETBIT seen 9000000 1 => 0");
+    done(&["export", &file, "--admin", &url]);
+    done(&["import", &file, "--exported", "--keyspace", "1", "--admin", &url]);
+    for question in [["GET", "seen"], ["PEXPIRETIME", "seen"]] {
+        assert!(source.ask(&question).unwrap() == target.ask(&question).unwrap(), "{question:?}");
+    }
+    assert!(target.ask(&["MEMORY", "USAGE", "seen"]).unwrap().integer() < Some(8 << 10));
+}

@@ -6,17 +6,15 @@ use super::elements::{PAGE_BYTES, Pages};
 use super::groups;
 use super::progress::Progress;
 use super::server::{Scan, Server, kind_named};
-use crate::admin::Entry;
+use crate::admin::{Entry, runs_of};
 use crate::cli::complain;
 use crate::cli::loading::{Loader, Target, quoted};
 use crate::server::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use bytes::Bytes;
-use kvorum_core::value::{Kind, is_oversized, without_zeros};
+use kvorum_core::value::{Kind, is_oversized};
 
 /// Bytes of values that are asked for at once.
 const GROUP_BYTES: usize = 2 << 20;
-/// An oversized string is cut into runs of the size of a node's chunks. Those that are all zeros are left out.
-const RUN_BYTES: usize = 2 << 10;
 
 /// A key that is to be read.
 struct Found {
@@ -167,10 +165,7 @@ impl Copy<'_> {
                 Reply::Text(bytes) => bytes,
                 other => return Ok(Err(other.refusal())),
             };
-            let mut runs = Vec::new();
-            for (offset, run) in (start..).step_by(RUN_BYTES).zip(bytes.chunks(RUN_BYTES)) {
-                runs.extend(without_zeros(run).map(|at| ((offset + at.start as u64).to_string(), &run[at])));
-            }
+            let runs: Vec<_> = runs_of(start, &bytes).collect();
             let elements: Vec<_> = runs.iter().map(|(offset, run)| vec![offset.as_bytes(), run]).collect();
             entries.extend(pages.entries_of(&elements)?);
             entries.drain(..).try_for_each(|entry| self.loader.push(entry))?;
