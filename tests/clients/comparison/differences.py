@@ -110,7 +110,7 @@ def is_comparable(command: Command, setting: Setting) -> bool:
         # A bug of Redis 7.4: it cuts the index to 32 bits, so index 4294967296 sets the first element. 7.0 refuses it.
         return not is_between(command[2].lstrip(b"-"), 2**31, 2**63)
     if name in (b"SETBIT", b"BITFIELD"):
-        # A value has 16 MiB at most, and 512 MiB in Redis.
+        # GET reads 16 MiB at most, and 512 MiB in Redis.
         offsets = [command[2], *words_after(command[1:], *(word.upper() for word in command if word[:1] in (b"i", b"u")))]
         return not any(is_between(offset, 10**5, 2**32 - 1) for offset in offsets)
     if name in (b"XADD", b"XTRIM"):

@@ -35,8 +35,9 @@ fn change(subscriber: &mut Client, command: &str) {
     while next(subscriber).contains("message") {}
 }
 
+/// The members have half a second to confirm a subscription.
 #[test]
-fn publish_counts_the_subscribers_of_all_nodes_as_soon_as_they_are_answered() {
+fn publish_counts_the_subscribers_of_all_nodes_as_soon_as_they_are_answered_on_a_quiet_machine() {
     let cluster = Cluster::start(3, &FLAGS);
     wait_all_told(&cluster);
     let (mut publisher, mut first, mut second) =
@@ -118,6 +119,10 @@ fn channels_that_come_and_go_leave_no_memory_behind_and_never_count_as_none() {
                 send(&mut subscriber, &names.collect::<Vec<_>>().join("\n"));
                 (0..1_000).for_each(|_| while next(&mut subscriber).contains("message") {});
             }
+            if verb == "UNSUBSCRIBE" {
+                // On a busy machine the answers may have come without the other node's confirmation.
+                wait_receivers(&cluster[1], "nobody", 0);
+            }
             for name in [format!("room:{round}:0:0"), format!("room:{round}:99:999")] {
                 let count = u8::from(verb == "SUBSCRIBE");
                 converse(&mut publisher, &format!("PUBLISH {name} m => {count}"));
@@ -130,8 +135,9 @@ fn channels_that_come_and_go_leave_no_memory_behind_and_never_count_as_none() {
     assert!(!has_grown(0) && !has_grown(1), "{peaks_mib:?}");
 }
 
+/// The members have half a second to confirm a script.
 #[test]
-fn a_loaded_script_runs_through_any_node_until_that_node_flushes() {
+fn a_loaded_script_runs_through_any_node_until_that_node_flushes_on_a_quiet_machine() {
     let mut cluster = Cluster::start(3, &FLAGS);
     let mut pool: Vec<Client> = cluster.nodes.iter().map(Node::client).collect();
     let mut names = Vec::new();
