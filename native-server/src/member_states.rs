@@ -7,7 +7,7 @@ use crate::pubsub::{Channels, Counts};
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, MemberId};
 use kvorum_core::data::KeyCount;
-use kvorum_core::ring::{ClusterView, Liveness, Member};
+use kvorum_core::ring::{ClusterView, Liveness, Member, View};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -50,14 +50,15 @@ pub fn is_reachable(view: &ClusterView, member: MemberId) -> bool {
 }
 
 /// The members but this node.
-pub fn others(view: &ClusterView) -> impl Iterator<Item = &Member> {
+pub fn others(view: &View) -> impl Iterator<Item = &Member> {
     view.topology.members.iter().filter(|member| member.id != view.me)
 }
 
 /// Whether a member has all keys of a single keyspace.
-pub fn holds(view: &ClusterView, member: &Member, keyspace: KeyspaceId) -> bool {
+pub fn holds(view: &ClusterView, member: MemberId, keyspace: KeyspaceId) -> bool {
     let partition = view.partition(view.partition_of(keyspace, b""));
-    !member.refilling && partition.is_some_and(|partition| partition.owners.contains(&member.id))
+    view.topology.member(member).is_some_and(|member| !member.refilling)
+        && partition.is_some_and(|partition| partition.owners.contains(&member))
 }
 
 /// Returns a count as it is some time later, if nothing is written.
@@ -153,14 +154,15 @@ impl MemberStates {
     /// Adds the single keyspaces that this node does not hold to its own counts.
     pub fn add_keyspaces(&self, view: &ClusterView, counts: &mut KeyCounts) {
         let members = self.members();
-        let is_held = |id| view.topology.member(view.me).is_some_and(|me| holds(view, me, id));
-        for id in view.topology.keyspaces.iter().map(|keyspace| keyspace.id).filter(|id| !is_held(*id)) {
+        for id in
+            view.topology.keyspaces.iter().map(|keyspace| keyspace.id).filter(|id| !holds(view, view.me, *id))
+        {
             let told = |member: &Member| {
                 let state = members.get(&member.id)?;
                 let (counts, at) = state.keyspaces.as_ref()?;
                 Some((!state.is_reachable, aged(*counts.get(&id)?, at.elapsed())))
             };
-            let owners = others(view).filter(|member| holds(view, member, id));
+            let owners = others(view).filter(|member| holds(view, member.id, id));
             let best = owners.filter_map(told).min_by_key(|(is_stale, _)| *is_stale);
             counts.extend(best.map(|(_, count)| (id, count)));
         }

@@ -2,6 +2,7 @@
 //! TLS handshake costs more than most of them.
 
 use super::Admin;
+use crate::member_states::others;
 use crate::stream::AsyncStream;
 use axum::body::{Body, to_bytes};
 use axum::http::{Method, Request, StatusCode, header};
@@ -95,8 +96,7 @@ impl Admin {
     }
     /// Sends all other members the same request, which must do no harm if it comes twice.
     pub async fn call_members(&self, view: &View, method: Method, path: &str) -> Vec<(MemberId, Answer)> {
-        let others = view.topology.members.iter().filter(|member| member.id != view.me);
-        let asked: Vec<_> = others
+        let asked: Vec<_> = others(view)
             .map(|member| {
                 let (admin, id, method, path) = (self.clone(), member.id, method.clone(), path.to_owned());
                 let address = self.shared.addresses.admin_address(member);

@@ -278,13 +278,21 @@ impl Link {
         Frame::encode(&mut self.out, id, |bytes| message.encode(bytes));
         true
     }
-    /// Whether the queue takes more.
+
+    /// Call it before anything is queued: an idle link has not been stuck. Returns the bytes that are queued already.
     #[inline]
-    fn make_room(&mut self, now: Micros) -> bool {
+    fn begin_queueing(&mut self, now: Micros) -> usize {
         let queued = self.out.len() - self.out_at;
         if queued == 0 {
             self.progress_at = now;
         }
+        queued
+    }
+
+    /// Whether the queue takes more.
+    #[inline]
+    fn make_room(&mut self, now: Micros) -> bool {
+        let queued = self.begin_queueing(now);
         let is_kept = self.is_up() || self.is_renewing;
         queued <= if is_kept { QUEUE_BYTES_MAX + self.state_bytes } else { QUEUE_BYTES_UNCONNECTED }
     }
@@ -316,7 +324,7 @@ impl Link {
 
     /// Queues a frame of this node's state.
     pub fn push_state(&mut self, now: Micros, frame: &[u8]) {
-        self.make_room(now);
+        self.begin_queueing(now);
         self.out.extend_from_slice(frame);
         self.state_bytes = frame.len();
     }
@@ -325,7 +333,7 @@ impl Link {
     pub fn confirm(&mut self, now: Micros) -> bool {
         let may_ask = self.is_to_member() && !self.is_confirming();
         if may_ask {
-            self.make_room(now);
+            self.begin_queueing(now);
             self.report_gap(now, self.out.len());
             Note::Confirm(self.broadcasts.begin_confirming()).encode(&mut self.out);
         }

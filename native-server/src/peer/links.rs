@@ -4,6 +4,7 @@
 use super::link::{Change, Link, Purpose};
 use super::note::Note;
 use super::{Broadcast, Greeting, Reach};
+use crate::member_states::others;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Greeted;
 use kvorum_core::message::{ControlMessage, PeerMessage};
@@ -101,16 +102,13 @@ impl Links {
         }
         let (earlier, confirmed) =
             (std::mem::take(&mut self.members), std::mem::take(&mut self.confirmed_stores));
-        let is_member = |link: &Link| {
-            let others = view.topology.members.iter().filter(|member| member.id != view.me);
-            others.clone().any(|member| member.peer == link.address)
-        };
+        let is_member = |link: &Link| others(view).any(|member| member.peer == link.address);
         for link in self.links.iter_mut().flatten() {
             if !is_member(link) {
                 link.expect(None);
             }
         }
-        for member in view.topology.members.iter().filter(|member| member.id != view.me) {
+        for member in others(view) {
             let place = self.at_address(now, &member.peer);
             if let Some(link) = &mut self.links[place] {
                 link.used_at = now;
@@ -132,15 +130,19 @@ impl Links {
         }
     }
 
+    #[inline]
+    fn place_of(&self, member: MemberId) -> Option<usize> {
+        self.members.get(usize::from(member.0)).copied().flatten()
+    }
+
     /// The link to a member.
     pub fn to(&self, member: MemberId) -> Option<&Link> {
-        self.links[self.members.get(usize::from(member.0)).copied().flatten()?].as_ref()
+        self.links[self.place_of(member)?].as_ref()
     }
 
     /// Lets the caller use the link to a member. If `queue` returns true, the link is written at the end of the turn.
     pub fn push_to(&mut self, now: Micros, member: MemberId, queue: impl FnOnce(&mut Link) -> bool) -> bool {
-        let place = self.members.get(usize::from(member.0)).copied().flatten();
-        place.is_some_and(|place| self.push(now, place, queue))
+        self.place_of(member).is_some_and(|place| self.push(now, place, queue))
     }
 
     /// Whether messages flow to a member.
@@ -151,7 +153,7 @@ impl Links {
     /// Queues a message for a member; false when it is dropped.
     #[inline]
     pub fn send(&mut self, now: Micros, to: MemberId, id: u64, message: &PeerMessage) -> bool {
-        let Some(place) = self.members.get(usize::from(to.0)).copied().flatten() else { return false };
+        let Some(place) = self.place_of(to) else { return false };
         let is_other = |link: &Link| link.is_up() && !link.is_to_member();
         if self.links[place].as_ref().is_none_or(is_other) {
             return false;

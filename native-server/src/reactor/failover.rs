@@ -5,7 +5,6 @@
 //! themselves, each publishes it when it loses a member.
 
 use super::context::Context;
-use super::mailbox::Mail;
 use super::readiness::has_majority;
 use super::shared::Stage;
 use crate::command::{NodeFacts, Sentinel};
@@ -69,9 +68,9 @@ impl Failover {
         };
         let Some(successor) = named.first() else { return };
         for address in self.named.iter().filter(|address| !named.contains(address)) {
-            sentinel.channels.publish(&sentinel.switch_event(address, successor), |client| {
-                cx.shared.mailboxes[client.thread].send(Mail::Messages(client));
-            });
+            sentinel
+                .channels
+                .publish(&sentinel.switch_event(address, successor), |client| cx.shared.wake(client));
         }
         self.named = named;
     }

@@ -2,10 +2,9 @@
 //!
 //! A link drops what does not fit into its queue, and subscribers are disconnected then. So publishers wait while links are behind.
 
-use super::mailbox::Mail;
 use super::shared::Shared;
 use crate::peer::Broadcast;
-use crate::pubsub::{Address, Publication};
+use crate::pubsub::Publication;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -27,7 +26,7 @@ pub fn deliver(shared: &Shared, broadcast: &Broadcast) {
     match broadcast {
         Broadcast::Message(publication) => _ = deliver_message(shared, publication),
         Broadcast::Gap(age) => {
-            let count = shared.settings.channels.on_gap(*age, |subscriber| wake(shared, subscriber));
+            let count = shared.settings.channels.on_gap(*age, |subscriber| shared.wake(subscriber));
             if count > 0 {
                 tracing::warn!(
                     "{count} subscribers are disconnected, because they may have missed a message"
@@ -39,11 +38,7 @@ pub fn deliver(shared: &Shared, broadcast: &Broadcast) {
 
 /// Returns the number of its subscribers on this node.
 fn deliver_message(shared: &Shared, publication: &Publication) -> u64 {
-    shared.settings.channels.publish_from_client(publication, |subscriber| wake(shared, subscriber))
-}
-
-fn wake(shared: &Shared, subscriber: Address) {
-    shared.mailboxes[subscriber.thread].send(Mail::Messages(subscriber));
+    shared.settings.channels.publish_from_client(publication, |subscriber| shared.wake(subscriber))
 }
 
 impl Publishing {

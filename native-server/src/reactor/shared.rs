@@ -10,6 +10,7 @@ use crate::clock::Clock;
 use crate::command::{ClientInfo, HotKeys, NodeSettings, Row};
 use crate::member_states::KeyCounts;
 use crate::peer::{AddressBook, Greeting, Reach};
+use crate::pubsub::Address;
 use kvorum_core::data::Throttle;
 use kvorum_core::data::{Counters, Refusal, Standing};
 use kvorum_core::ring::{ClusterView, Topology};
@@ -308,6 +309,12 @@ impl Shared {
     pub fn failure(&self) -> Option<String> {
         self.fatal.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
+
+    /// Has a client look into its inbox.
+    pub fn wake(&self, client: Address) {
+        self.mailboxes[client.thread].send(Mail::Messages(client));
+    }
+
     /// Sends mail to the control plane.
     pub fn tell_control(&self, input: kvorum_core::control::Input) {
         self.mailboxes[0].send(Mail::Control(input));

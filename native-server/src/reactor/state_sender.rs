@@ -227,8 +227,8 @@ fn in_frames(counts: Vec<Count>, is_all: bool, name_count: u64) -> Vec<StateUpda
 fn wanted_counts(cx: &Context<'_>, view: &ClusterView) -> KeyCounts {
     let is_wanted = |id| {
         view.extension.is_single(id)
-            && view.topology.member(view.me).is_some_and(|me| holds(view, me, id))
-            && !others(view).all(|member| holds(view, member, id))
+            && holds(view, view.me, id)
+            && !others(view).all(|member| holds(view, member.id, id))
     };
     let keyspaces = view.topology.keyspaces.iter().map(|keyspace| keyspace.id);
     let wanted: Vec<_> = keyspaces.filter(|id| is_one_server(view) && is_wanted(*id)).collect();

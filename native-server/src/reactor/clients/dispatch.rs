@@ -13,7 +13,7 @@ use crate::reactor::connection::{
 };
 use crate::reactor::context::Context;
 use crate::reactor::large::{LargeWrites, large_bytes};
-use crate::reactor::mailbox::{Caller, Mail};
+use crate::reactor::mailbox::Caller;
 use crate::reactor::read_turns::Reader;
 use crate::reactor::shared::bump;
 use crate::reactor::stats::{Family, Stats};
@@ -354,9 +354,10 @@ fn note_write(cx: &Context<'_>, connection: &mut Connection, votes: Option<u8>) 
 fn show_to_monitors(cx: &Context<'_>, session: &Session, command: CommandId, args: Args<'_>) {
     if !session.is_sentinel() {
         let (shared, sender) = (cx.shared, (session.keyspace, session.info.addr));
-        shared.settings.monitors.show((command.spec(), args), sender, cx.now.wall, |monitor| {
-            shared.mailboxes[monitor.thread].send(Mail::Messages(monitor));
-        });
+        shared
+            .settings
+            .monitors
+            .show((command.spec(), args), sender, cx.now.wall, |monitor| shared.wake(monitor));
     }
 }
 

@@ -77,7 +77,7 @@ impl NodeFacts for Context<'_> {
         self.shared.mailboxes[client.address.thread].send(Mail::Kill(client.address));
     }
     fn wake(&self, client: crate::pubsub::Address) {
-        self.shared.mailboxes[client.thread].send(Mail::Messages(client));
+        self.shared.wake(client);
     }
     fn unblock(&self, client: &ClientInfo, why: Interruption) {
         self.shared.mailboxes[client.address.thread].send(Mail::Unblock(client.address, why));
