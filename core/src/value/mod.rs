@@ -23,9 +23,9 @@ pub use budget::{Budget, Meter};
 pub use change::{Change, EventClasses};
 pub use command::{Command, Interpreter, Packed, Script};
 pub use commands::{
-    Available, Begin, Call, Definition, Effect, End, Item, KeySpec, KvOptions, OVERSIZED, Response, Shape,
-    Split, Waiting, cursor_of, expiry_in, groups_cursor, hash_at, integer, is_group_row, is_oversized,
-    place_of, version_text, without_zeros,
+    Available, Begin, CHUNK_BYTES, Call, Definition, Effect, End, Item, KeySpec, KvOptions, OVERSIZED,
+    Response, Shape, Split, Waiting, cursor_of, expiry_in, groups_cursor, hash_at, integer, is_group_row,
+    is_oversized, place_of, version_text, without_zeros,
 };
 pub use content::Content;
 pub use decimal::Decimal;

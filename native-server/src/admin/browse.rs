@@ -236,18 +236,30 @@ fn string(read: &ReadReply, offset: usize, page_bytes: usize, now_ms: u64) -> Va
         return Value::Null;
     };
     let rest = value.get(offset..).unwrap_or_default();
+    let siblings = read.cell.as_ref().map_or(1, |cell| cell.live(read.judged_at(now_ms)).len());
+    string_page((offset, rest), page_bytes, value.len(), winner.expires_at_ms(), siblings)
+}
+
+/// `rest` is the bytes from `offset` on: all of them, or more than a page has.
+fn string_page(
+    (offset, rest): (usize, &[u8]),
+    page_bytes: usize,
+    length: usize,
+    expires_at_ms: Option<u64>,
+    siblings: usize,
+) -> Value {
     let part = &rest[..page_end(rest, page_bytes)];
     json!({
         "type": Kind::String.name(),
-        "length": value.len(),
-        "expires_at_ms": winner.expires_at_ms(),
-        "siblings": read.cell.as_ref().map_or(1, |cell| cell.live(read.judged_at(now_ms)).len()),
+        "length": length,
+        "expires_at_ms": expires_at_ms,
+        "siblings": siblings,
         "cursor": (part.len() < rest.len()).then(|| (offset + part.len()).to_string()),
         "elements": [OwnedWord(part.to_vec())],
     })
 }
 
-/// The same for a string that is too long to be read whole.
+/// Reads a page of a string that is too long to be read whole.
 async fn oversized_string(
     admin: &Admin,
     keyspace: KeyspaceId,
@@ -273,15 +285,7 @@ async fn oversized_string(
     let [Item::Bulk(rest), Item::Integer(length), Item::Integer(ends_ms @ -1..)] = items[..] else {
         return Err(Refusal::TryAgain("the key has changed its type"));
     };
-    let part = &rest[..page_end(rest, page_bytes)];
-    Ok(json!({
-        "type": Kind::String.name(),
-        "length": length,
-        "expires_at_ms": u64::try_from(ends_ms).ok(),
-        "siblings": 1,
-        "cursor": (part.len() < rest.len()).then(|| (offset + part.len()).to_string()),
-        "elements": [OwnedWord(part.to_vec())],
-    }))
+    Ok(string_page((offset, rest), page_bytes, length as usize, u64::try_from(ends_ms).ok(), 1))
 }
 
 /// Not within a character, or two pages of a text would be none.

@@ -19,14 +19,12 @@ use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, from_hex, to_hex};
 use kvorum_core::data::{Op, Refusal, Reply};
 use kvorum_core::ring::Mode;
-use kvorum_core::value::{Call, Item, Kind, is_group_row, is_oversized, without_zeros};
+use kvorum_core::value::{CHUNK_BYTES, Call, Item, Kind, is_group_row, is_oversized, without_zeros};
 use serde::{Deserialize, Serialize};
 
 /// Elements of a page, unless a request says otherwise, and at most. The core also ends a page at about 256 KiB.
 pub const COUNT_DEFAULT: u32 = 1_024;
 const COUNT_MAX: u32 = 4_096;
-/// A string is cut into runs of the size of a node's chunks.
-const RUN_BYTES: usize = 2 << 10;
 /// An imported string is stored without its zeros if it has so many bytes, and at most a quarter of its runs have others.
 const SPARSE_BYTES_MIN: usize = 64 << 10;
 
@@ -173,7 +171,7 @@ pub fn load_op(entry: &Entry) -> Result<(Op, bool), String> {
 
 /// Cuts the bytes of a string from `start` on into elements, each an offset and bytes. Zeros are left out.
 pub fn runs_of(start: u64, bytes: &[u8]) -> impl Iterator<Item = (String, &[u8])> {
-    let runs = (start..).step_by(RUN_BYTES).zip(bytes.chunks(RUN_BYTES));
+    let runs = (start..).step_by(CHUNK_BYTES).zip(bytes.chunks(CHUNK_BYTES));
     runs.filter_map(|(offset, run)| {
         without_zeros(run).map(|at| ((offset + at.start as u64).to_string(), &run[at]))
     })
@@ -188,7 +186,7 @@ pub fn sparse_entry(admin: &Admin, keyspace: KeyspaceId, entry: &Entry) -> Optio
     if length < SPARSE_BYTES_MIN || is_oversized(length as u64) || !takes_parts() {
         return None;
     }
-    let count_max = length / RUN_BYTES / 4;
+    let count_max = length / CHUNK_BYTES / 4;
     let runs: Vec<_> = runs_of(0, &entry.value).take(count_max + 1).collect();
     if runs.len() > count_max {
         return None;

@@ -23,7 +23,8 @@ pub const OVERSIZED: &str =
     "ERR not done: at most 16 MiB of a string are read at once; use GETRANGE, or the commands on bits";
 /// The longest string of Redis has 2³² bits.
 pub(super) const STRING_BYTES_MAX: u64 = 512 << 20;
-pub(super) const CHUNK_BYTES: usize = 2 << 10;
+/// The most that one chunk holds.
+pub const CHUNK_BYTES: usize = 2 << 10;
 /// A string stays one record up to this size.
 const WHOLE_BYTES_MAX: usize = 8 << 10;
 /// Up to so many chunks are looked up one by one, which needs no scan.
@@ -247,14 +248,15 @@ impl Collection<'_> {
         if is_oversized(length) {
             return Err(Fail::error(OVERSIZED));
         }
-        let (mut bytes, mut runs) = (Vec::new(), self.runs(range.clone()));
+        let (mut bytes, mut runs, mut zero_count) = (Vec::new(), self.runs(range.clone()), length);
         while let Some((offset, run)) = runs.next(draft)? {
             bytes.reserve_exact(length as usize - bytes.len());
             bytes.resize((offset - range.start) as usize, 0);
             bytes.extend_from_slice(&run);
+            zero_count -= run.len() as u64;
         }
-        // The zeros take time too.
-        draft.charge(length / BYTES_IN_UNIT as u64)?;
+        // The runs have charged their own bytes.
+        draft.charge(zero_count / BYTES_IN_UNIT as u64)?;
         bytes.resize(length as usize, 0);
         Ok(bytes.into())
     }

@@ -41,7 +41,7 @@ mod whole;
 
 pub use available::{Available, KvOptions};
 pub use call::{Call, Waiting};
-pub use chunks::{OVERSIZED, is_oversized, without_zeros};
+pub use chunks::{CHUNK_BYTES, OVERSIZED, is_oversized, without_zeros};
 pub use collection::Shape;
 pub use definition::{Definition, Effect, Split};
 pub use key_spec::{Begin, End, KeySpec};
