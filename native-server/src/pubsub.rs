@@ -376,7 +376,7 @@ impl Channels {
         })
     }
 
-    /// Nobody takes the changes any more.
+    /// Stops recording changes, because there are no other members to tell.
     pub fn stop_recording(&self) {
         self.change(|table| {
             table.changed = None;

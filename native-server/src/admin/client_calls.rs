@@ -1,5 +1,5 @@
-//! Serves the [`AdminCall`]s of Redis clients: slow password checks, counts of subscribers, lists of clients, waits for the change feed, and changes of the
-//! cluster's users and keyspace events.
+//! Serves the [`AdminCall`]s of Redis clients: slow password checks, counts of subscribers, lists of clients, waits for the change
+//! feed, and changes of the cluster's users and keyspace events.
 //!
 //! A change is a compare-and-set of the users in the topology. If another node's change is decided first, this one is
 //! applied to the result and tried again. The users remember the ids of recent changes, so none is applied twice.

@@ -40,7 +40,7 @@ pub struct ClientInfo {
 /// A client of another node, for `CLIENT LIST`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ListedClient {
-    /// Unlike that of any client of the node that asks.
+    /// It differs from the ids of all clients of the node that asks.
     pub id: u64,
     /// Whether it subscribes to anything.
     pub is_subscriber: bool,
@@ -162,7 +162,8 @@ impl ClientInfo {
         self.with(|names| names.keyspace = keyspace.0);
     }
 
-    /// As other nodes list it. Its id has its member in the high bits, so that `CLIENT KILL` there hits nobody else.
+    /// Returns its entry for the `CLIENT LIST` of other nodes. The high bits of the id hold the member number, so the id
+    /// cannot match a local client there.
     pub fn listed(&self, member: MemberId, node_name: &str, now_us: u64) -> ListedClient {
         let id = self.id + ((u64::from(member.0) + 1) << 36);
         let line = format!("{} node={node_name}", self.line_with(id, now_us));

@@ -1,8 +1,8 @@
 //! The commands of the Sentinel port, through which clients of a single Redis find a node that can serve them.
 //!
 //! Any node serves any key, so nothing is elected. With `--mode redis` all nodes name the same master: the lowest member that serves
-//! and has this port. In other modes a node names itself, which spreads the load. One that cannot serve names nobody. A node lists
-//! the other Sentinels, and no replicas. Every user that has logged in may ask, whatever its rights.
+//! and has this port. In other modes a node names itself, which spreads the load. A node that cannot serve reports no master.
+//! A node lists the other Sentinels, and no replicas. Every user that has logged in may ask, whatever its rights.
 
 use super::arguments::{CommandError, err, is, unknown_command};
 use super::local::{self, REDIS_VERSION};

@@ -1,7 +1,7 @@
 //! How many clients of the other members subscribe to each name, as those members have told this node.
 //!
-//! The table has a limit, and a member's counts may not have arrived yet. Then it is incomplete, and a message counts
-//! as having a receiver: programs stop publishing when they hear that nobody listens.
+//! The table has a limit, and a member's counts may not have arrived yet. The table is incomplete then, and `PUBLISH`
+//! answers at least 1, because some programs stop publishing when it answers 0.
 
 use super::{Publication, Topic, shrink};
 use bytes::Bytes;

@@ -1,7 +1,7 @@
 //! Lets a data thread wait until the other members have this node's state as it is now.
 //!
-//! Whoever has changed the state draws a ticket. Thread 0 reads the latest ticket, then sends all changes, and has the
-//! members that are up confirm them. So each ticket up to that one is confirmed.
+//! A thread that has changed the state takes a ticket, which is the next value of a counter. Thread 0 reads the counter,
+//! sends all changes, and asks the members that are up to confirm them. Their answers confirm all tickets up to that value.
 
 use super::mailbox::Mailbox;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -14,7 +14,7 @@ pub struct Confirmations {
 }
 
 impl Confirmations {
-    /// Draws a ticket, and wakes thread 0.
+    /// Returns a new ticket, and wakes thread 0.
     pub fn request(&self, mailboxes: &[Mailbox]) -> u64 {
         let ticket = self.requested.fetch_add(1, SeqCst) + 1;
         mailboxes[0].notify();

@@ -297,7 +297,7 @@ impl Peers {
             }
         }
         self.bulk.flush(now, Some(view));
-        // Nobody answers a node that has left.
+        // Members do not answer a node that has left the cluster.
         is_done || cx.shared.has_left()
     }
 

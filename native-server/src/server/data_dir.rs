@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 ///  node      the format, the number of the store and its count of shards, as text
 ///  shard-0/  one folder for each shard's engine
 ///  last-backup  when the cluster's last complete backup began, for a metric
-///  stopped   who has all pub/sub messages of the last process, if that has stopped in order
+///  stopped   after an orderly stop: the members that have confirmed all pub/sub messages
 ///  reshard/  while the number of shards is being changed
 /// ```
 ///

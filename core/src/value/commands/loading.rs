@@ -1,5 +1,6 @@
-//! `.load`: writes one part of a collection or an oversized string that is imported. The first part replaces the key, and the others add to it. A part that
-//! comes twice changes nothing the second time, so an import may repeat one whose outcome is unknown.
+//! `.load`: writes one part of a collection or an oversized string that is imported. The first part replaces the key, and
+//! the others add to it. A part that comes twice changes nothing the second time, so an import may repeat one whose
+//! outcome is unknown.
 
 use super::call::Call;
 use super::chunks::Text;

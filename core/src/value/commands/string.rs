@@ -284,7 +284,7 @@ fn overwrite(run: &mut Run<'_, '_>, offset: Option<u32>, part: &[u8]) -> Done {
     if end > STRING_BYTES_MAX {
         return Err(TOO_LONG);
     }
-    // Who appends reads the whole string, most often, and should hear of the limit while that still works.
+    // A string that is appended to is usually read with `GET`, so `APPEND` must not make it too long for that.
     if appends && !is_oversized(text.length()) {
         run.check_length(end)?;
     }

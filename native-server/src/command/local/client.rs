@@ -96,7 +96,7 @@ fn unblock(args: Args<'_>, node: &dyn NodeFacts, out: &mut Replies<'_>) -> Resul
 /// Whether a client is one of those meant.
 type Filter = Box<dyn Fn(&ClientInfo) -> bool>;
 
-/// Tells by whether a client subscribes if `CLIENT … TYPE` of this word means it. None is a replica or a master.
+/// Returns the filter of `CLIENT … TYPE`. It takes whether a client is a subscriber. No client is a replica or a master.
 fn of_type(word: &[u8]) -> Result<impl Fn(bool) -> bool + use<>, CommandError> {
     let known = ["normal", "master", "replica", "slave", "pubsub"];
     if !known.iter().any(|known| is(word, known)) {
