@@ -44,6 +44,8 @@ pub struct Stream {
     /// In a box, for most connections have none.
     tls: Option<Box<Tls>>,
     is_readable: bool,
+    /// The end has arrived behind the last bytes. No further event will come, so a short read does not stop the reading.
+    is_read_closed: bool,
 }
 
 impl Stream {
@@ -53,7 +55,7 @@ impl Stream {
     }
     /// A connection that stands.
     pub fn new(tcp: TcpStream, tls: Option<Box<Tls>>) -> Stream {
-        Stream { tcp, tls, is_readable: true }
+        Stream { tcp, tls, is_readable: true, is_read_closed: false }
     }
     /// A connection within this process, with its other end for the present runtime. A Unix socket takes the same reads, writes and polls
     /// as TCP. Asking for its addresses and setting options of TCP return errors.
@@ -104,10 +106,11 @@ impl Stream {
     pub fn is_readable(&self) -> bool {
         self.is_readable
     }
-    /// An event has come, or the end has: there may be more to read.
+    /// There may be more to read. `is_read_closed`: all that the other side will ever send has arrived.
     #[inline]
-    pub fn wake(&mut self) {
+    pub fn on_event(&mut self, is_read_closed: bool) {
         self.is_readable = true;
+        self.is_read_closed |= is_read_closed;
     }
     /// Leaves what there may be to read until the next event.
     #[inline]
@@ -117,23 +120,12 @@ impl Stream {
     /// Takes bytes that have come.
     #[inline]
     pub fn read(&mut self, into: &mut [u8]) -> io::Result<ReadOutcome> {
-        if let Some(tls) = &mut self.tls {
-            let (outcome, is_readable) = tls.read(&mut self.tcp, into)?;
-            self.is_readable = is_readable;
-            return Ok(outcome);
-        }
-        loop {
-            let (outcome, is_readable) = match self.tcp.read(into) {
-                Ok(0) => (ReadOutcome::End, false),
-                // A socket that fills less than it could is empty, which saves a call that would only say so.
-                Ok(count) => (ReadOutcome::Bytes(count), count == into.len()),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => (ReadOutcome::Nothing, false),
-                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                Err(error) => return Err(error),
-            };
-            self.is_readable = is_readable;
-            return Ok(outcome);
-        }
+        let (outcome, has_more) = match &mut self.tls {
+            Some(tls) => tls.read(&mut self.tcp, into)?,
+            None => read_plain(&mut self.tcp, into)?,
+        };
+        self.is_readable = has_more || (self.is_read_closed && matches!(outcome, ReadOutcome::Bytes(_)));
+        Ok(outcome)
     }
     /// Writes what the other side takes now, and returns how many bytes that is.
     #[inline]
@@ -164,6 +156,21 @@ impl Stream {
             // Whoever does not hear it sees the socket close.
             let _ = tls.end_writing(&mut self.tcp);
         }
+    }
+}
+
+/// Also returns whether the socket may have more bytes.
+#[inline]
+fn read_plain(tcp: &mut TcpStream, into: &mut [u8]) -> io::Result<(ReadOutcome, bool)> {
+    loop {
+        return match tcp.read(into) {
+            Ok(0) => Ok((ReadOutcome::End, false)),
+            // A socket that fills less than it could is empty, which saves a call that would only say so.
+            Ok(count) => Ok((ReadOutcome::Bytes(count), count == into.len())),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok((ReadOutcome::Nothing, false)),
+            Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+            Err(error) => Err(error),
+        };
     }
 }
 
@@ -370,6 +377,16 @@ mod tests {
         assert_eq!((read(&mut stream, &mut bytes), &bytes[..2]), (ReadOutcome::Bytes(2), &b"ef"[..]));
         assert!(!stream.is_readable());
         assert_eq!(read(&mut stream, &mut bytes), ReadOutcome::End);
+    }
+
+    #[test]
+    fn an_end_that_comes_with_the_last_bytes_is_read_without_another_event() {
+        let ((mut stream, mut other), mut bytes) = (pair(), [0; 4]);
+        other.write_all(b"ab").unwrap();
+        drop(other);
+        stream.on_event(true);
+        assert_eq!((read(&mut stream, &mut bytes), stream.is_readable()), (ReadOutcome::Bytes(2), true));
+        assert_eq!((read(&mut stream, &mut bytes), stream.is_readable()), (ReadOutcome::End, false));
     }
 
     #[test]

@@ -1,8 +1,7 @@
 //! A client connection: its socket, what it has sent, its `pipeline` of commands and answers, and the memory that it holds.
 //!
-//! Three states say what it may do: [`Phase`], how far it is from its close; [`InputEnd`], whether the client still sends;
-//! and [`Blocked`], what its next command waits for. A connection changes nothing outside itself but the
-//! [budget](crate::budget).
+//! Two states say what it may do: [`Phase`], how far it is from its close, and [`Blocked`], what its next command waits
+//! for. A connection changes nothing outside itself but the [budget](crate::budget).
 //!
 //! A command is read only as far as there is room for it. The size of an answer is not known before a shard has replied. So
 //! the reply to a read is dropped if there is no room for it, and the read is repeated later. The reply to a write cannot be
@@ -72,7 +71,8 @@ pub struct Connection {
     place: u32,
     stream: Stream,
     phase: Phase,
-    input_end: InputEnd,
+    /// The client sends no more, and all its bytes are read.
+    has_input_ended: bool,
     blocked: Blocked,
     task: TaskState,
     /// It was last served with input left that it could not parse yet.
@@ -96,16 +96,6 @@ enum Phase {
     Closing,
     /// It closes at once.
     Broken,
-}
-
-/// Whether the client may still send.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum InputEnd {
-    Unknown,
-    /// All its bytes have arrived. No further event will come, so the socket is read to its end.
-    Announced,
-    /// All its bytes are read.
-    Reached,
 }
 
 /// What the next command of a connection waits for.
@@ -163,7 +153,7 @@ impl Connection {
             place,
             stream,
             phase: Phase::Open,
-            input_end: InputEnd::Unknown,
+            has_input_ended: false,
             blocked: Blocked::No,
             task: TaskState::None,
             has_input_waiting: false,
@@ -320,10 +310,7 @@ impl Connection {
 
     #[inline]
     pub fn on_event(&mut self, is_read_closed: bool) {
-        self.stream.wake();
-        if is_read_closed && self.input_end == InputEnd::Unknown {
-            self.input_end = InputEnd::Announced;
-        }
+        self.stream.on_event(is_read_closed);
     }
     #[inline]
     pub fn begin_serving(&mut self) {
@@ -352,13 +339,8 @@ impl Connection {
     pub fn read<'s>(&mut self, now: Now, scratch: &'s mut [u8]) -> io::Result<&'s [u8]> {
         let room = self.intake.credit().min(scratch.len());
         let outcome = self.stream.read(&mut scratch[..room])?;
-        if outcome == ReadOutcome::End {
-            self.input_end = InputEnd::Reached;
-        }
+        self.has_input_ended |= outcome == ReadOutcome::End;
         let ReadOutcome::Bytes(count) = outcome else { return Ok(&[]) };
-        if self.input_end == InputEnd::Announced {
-            self.stream.wake();
-        }
         self.intake.received += count as u64;
         self.notice_hang_up(now);
         Ok(&scratch[..count])
@@ -387,7 +369,7 @@ impl Connection {
     }
     /// How many bytes have been read, and whether that is all.
     pub fn received(&self) -> (u64, bool) {
-        (self.intake.received, self.input_end == InputEnd::Reached)
+        (self.intake.received, self.has_input_ended)
     }
     /// How many bytes have been read, and how many the socket has taken.
     pub fn moved_bytes(&self) -> (u64, u64) {
@@ -448,7 +430,7 @@ impl Connection {
     /// A client that has shut down its side still gets the answers to all its commands, as in Redis.
     #[inline]
     pub fn close_if_ended(&mut self) {
-        if self.input_end == InputEnd::Reached && (self.input.is_empty() || self.may_parse()) {
+        if self.has_input_ended && (self.input.is_empty() || self.may_parse()) {
             self.close();
         }
     }

@@ -126,9 +126,9 @@ impl Peers {
         self.inbounds.retain(|_, inbound| !inbound.is_silent_for(timeout));
     }
 
-    pub fn on_inbound_event(&mut self, cx: &mut Context<'_>, place: usize) {
+    pub fn on_inbound_event(&mut self, cx: &mut Context<'_>, place: usize, is_read_closed: bool) {
         if let Some(inbound) = self.inbounds.get_mut(place) {
-            inbound.stream.wake();
+            inbound.stream.on_event(is_read_closed);
             self.read_inbound(cx, place);
         }
     }

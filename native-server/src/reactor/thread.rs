@@ -246,7 +246,9 @@ impl<'a> DataThread<'a> {
                 }
             }
             Source::Link(purpose, place) => self.peers.on_link_event(&mut self.cx, purpose, place),
-            Source::Inbound(place) => self.peers.on_inbound_event(&mut self.cx, place),
+            Source::Inbound(place) => {
+                self.peers.on_inbound_event(&mut self.cx, place, event.is_read_closed())
+            }
             Source::Listener(port) => self.accept(port),
             Source::Waker => {}
         }
