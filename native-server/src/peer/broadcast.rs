@@ -11,6 +11,9 @@ use crate::pubsub::Publication;
 use kvorum_core::base::Micros;
 use std::time::{Duration, Instant};
 
+/// A member that has just connected gets so long to refute a report that it is down, which may be about its former process.
+const REFUTATION_TIME: Duration = Duration::from_secs(2);
+
 /// What is sent to every member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Broadcast {
@@ -123,11 +126,12 @@ impl Heard {
         self.fresh.extend(self.dropped_at.take().map(|at| Broadcast::Gap(at.elapsed())));
     }
     /// A member that is down and has not closed its connection may still publish, and may never say what it could not send.
-    pub fn on_liveness(&mut self, is_down: bool) {
-        if is_down && !self.is_silent {
+    pub fn on_liveness(&mut self, is_down: bool, connection_age: Duration) {
+        let is_silent = is_down && connection_age >= REFUTATION_TIME;
+        if is_silent && !self.is_silent {
             self.fresh.push(Broadcast::Gap(Duration::ZERO));
         }
-        self.is_silent = is_down;
+        self.is_silent = is_silent;
     }
     /// The connection has ended. `is_clean`: without an error, and behind a whole frame. A sender that was idle then has lost nothing,
     /// for its system sends what it has taken even after its death.
@@ -176,6 +180,17 @@ mod tests {
         sent.on_confirmed(third);
         sent.on_broken();
         assert!(sent.is_confirmed());
+    }
+
+    #[test]
+    fn a_member_that_is_down_is_one_gap_once_it_has_had_time_to_refute_that() {
+        let mut heard = Heard::default();
+        let gap_counts =
+            [(true, 0), (true, 1), (true, 2), (true, 3), (false, 4), (true, 5)].map(|(is_down, age)| {
+                heard.on_liveness(is_down, Duration::from_secs(age));
+                heard.take().len()
+            });
+        assert_eq!(gap_counts, [0, 0, 1, 0, 0, 1]);
     }
 
     #[test]

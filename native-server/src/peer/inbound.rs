@@ -134,7 +134,7 @@ impl Inbound {
         self.confirm.take().map_or(Ok(()), |number| self.send(&Note::Confirmed(number)))
     }
 
-    /// The view has changed. Follow it with [`Inbound::take_broadcasts`]. `Err` says why the connection ends.
+    /// The view has changed, or time has passed. Follow it with [`Inbound::take_broadcasts`]. `Err` says why the connection ends.
     pub fn on_view(&mut self, view: &ClusterView) -> Result<(), &'static str> {
         if self.hello.as_ref().is_some_and(|hello| is_outdated(hello, view)) {
             return Err("it runs an older kvorum");
@@ -142,7 +142,7 @@ impl Inbound {
         self.sender = self.hello.as_ref().map_or(Sender::Stranger, |hello| sender(hello, view));
         if let Some(member) = self.member() {
             self.broadcasts.on_member();
-            self.broadcasts.on_liveness(view.liveness_of(member) == Liveness::Down);
+            self.broadcasts.on_liveness(view.liveness_of(member) == Liveness::Down, self.since.elapsed());
         }
         Ok(())
     }

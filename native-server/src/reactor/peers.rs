@@ -96,11 +96,16 @@ impl Peers {
                     deliver(cx.shared, &Broadcast::Gap(Duration::ZERO));
                 }
             }
-            self.inbounds.retain(|_, inbound| {
-                let result = inbound.on_view(view).map_err(String::from);
-                take_notes(cx, inbound, result).is_ok()
-            });
+            self.judge_inbounds(cx);
         }
+    }
+
+    fn judge_inbounds(&mut self, cx: &Context<'_>) {
+        let Some(view) = &cx.view else { return };
+        self.inbounds.retain(|_, inbound| {
+            let result = inbound.on_view(view).map_err(String::from);
+            take_notes(cx, inbound, result).is_ok()
+        });
     }
 
     pub fn is_busy(&self) -> bool {
@@ -121,9 +126,11 @@ impl Peers {
         }
     }
 
-    /// Closes inbound connections that have sent no hello in time, because no limit counts them.
-    pub fn close_silent(&mut self, timeout: Duration) {
-        self.inbounds.retain(|_, inbound| !inbound.is_silent_for(timeout));
+    /// Closes inbound connections that have sent no hello in time, because no limit counts them. Also notices a member
+    /// that has stayed down since it connected.
+    pub fn check_inbounds(&mut self, cx: &Context<'_>, hello_timeout: Duration) {
+        self.inbounds.retain(|_, inbound| !inbound.is_silent_for(hello_timeout));
+        self.judge_inbounds(cx);
     }
 
     pub fn on_inbound_event(&mut self, cx: &mut Context<'_>, place: usize, is_read_closed: bool) {

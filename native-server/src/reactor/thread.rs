@@ -203,7 +203,7 @@ impl<'a> DataThread<'a> {
         }
         if self.login_check_at <= now {
             self.login_check_at = now + LOGIN_CHECK_EVERY;
-            self.peers.close_silent(LOGIN_TIMEOUT);
+            self.peers.check_inbounds(&self.cx, LOGIN_TIMEOUT);
             self.clients.close_anonymous(&self.cx, LOGIN_TIMEOUT);
         }
         if self.failover.wake(&self.cx) {
