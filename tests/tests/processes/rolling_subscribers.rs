@@ -3,11 +3,13 @@
 use crate::blocking::{next, send};
 use crate::journals::{client, converse};
 use crate::stock_clients::run;
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
+use rustix::process::Signal;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::time::Duration;
 
 const SCRIPT: &str = "redis.call('incr', KEYS[1]) return redis.call('publish', ARGV[1], ARGV[2])";
 
@@ -31,11 +33,11 @@ impl Publisher {
                     };
                     is_going = reply.integer().is_some();
                     self.acknowledged.fetch_add(is_going.into(), SeqCst);
-                    std::thread::sleep(std::time::Duration::from_millis(1));
+                    std::thread::sleep(Duration::from_millis(1));
                 }
                 Ok(())
             });
-            std::thread::sleep(std::time::Duration::from_millis(5));
+            std::thread::sleep(Duration::from_millis(5));
         }
     }
 }
@@ -78,8 +80,18 @@ impl Drop for Ending<'_> {
     }
 }
 
-fn restart(cluster: &mut Cluster, index: usize) {
+fn wait_seen_down(watcher: &Node, member: &Node) {
+    until_true(PATIENCE, &format!("{} sees {} down", watcher.name, member.name), || {
+        Status::of(&watcher.url()).is_ok_and(|it| it.state_of(&member.name) == "down")
+    });
+}
+
+/// A slow restart lasts until the others see the node down.
+fn restart(cluster: &mut Cluster, index: usize, is_slow: bool) {
     assert!(cluster[index].terminate().0.success());
+    if is_slow {
+        [1, 2].into_iter().for_each(|step| wait_seen_down(&cluster[(index + step) % 3], &cluster[index]));
+    }
     cluster.spawn(index);
     cluster.wait_whole();
 }
@@ -96,8 +108,8 @@ fn restart_each_under_publishers(flags: &[&str]) {
         }
         let mut subscribers: Vec<_> =
             cluster.nodes.iter().map(|it| Subscriber::new(it, &publishers)).collect();
-        for index in (0..3).chain(0..3) {
-            restart(&mut cluster, index);
+        for (round, index) in (0..3).chain(0..3).enumerate() {
+            restart(&mut cluster, index, round >= 3);
             subscribers[index] = Subscriber::new(&cluster[index], &publishers);
             for (at, subscriber) in subscribers.iter_mut().enumerate() {
                 subscriber.catch_up(&publishers, &format!("at node {at}, after the restart of node {index}"));
@@ -127,7 +139,7 @@ fn an_orderly_stop_vouches_for_one_start_and_a_gap_spares_the_listeners_of_event
     let mut cluster = Cluster::start(3, &["--mode", "redis", "--partitions", "64"]);
     converse(&mut cluster[0].client(), "CONFIG SET notify-keyspace-events Eg => OK");
     let [mut plain, mut events] = ["news", "__keyevent@0__:del"].map(|name| subscriber(&cluster[0], name));
-    restart(&mut cluster, 2);
+    restart(&mut cluster, 2, false);
     converse(&mut cluster[2].client(), "PUBLISH news first => 1");
     assert_eq!(next(&mut plain), "[message news first]");
 
@@ -152,6 +164,22 @@ fn a_member_that_is_dead_at_the_stop_costs_the_others_no_subscriber() {
     assert_eq!([(); 2].map(|()| next(&mut staying)), ["[message news before]", "[message news after]"]);
 }
 
+/// A busy node finds the last messages of a member and the end of their connection in one event.
+#[test]
+fn a_member_that_has_closed_its_connections_is_not_taken_for_silent() {
+    let mut cluster = Cluster::start(3, &["--partitions", "64"]);
+    let mut listener = subscriber(&cluster[0], "news");
+    // A younger connection never counts as silent.
+    std::thread::sleep(Duration::from_secs(2));
+    cluster[0].signal(Signal::STOP);
+    wait_seen_down(&cluster[2], &cluster[0]);
+    cluster[2].kill();
+    cluster[0].signal(Signal::CONT);
+    wait_seen_down(&cluster[0], &cluster[2]);
+    converse(&mut cluster[1].client(), "PUBLISH news later => 0");
+    assert_eq!(next(&mut listener), "[message news later]");
+}
+
 #[test]
 fn the_mark_of_an_old_copy_of_a_folder_is_void() {
     let mut cluster = Cluster::start(3, &["--partitions", "64"]);
@@ -163,7 +191,7 @@ fn the_mark_of_an_old_copy_of_a_folder_is_void() {
     cluster.wait_whole();
     let mut listener = subscriber(&cluster[0], "news");
     cluster[2].kill();
-    until_true(PATIENCE, "it is seen down", || cluster.status().is_ok_and(|it| it.state_of("n3") == "down"));
+    wait_seen_down(&cluster[0], &cluster[2]);
     send(&mut listener, "PING");
     assert_eq!(next(&mut listener), "[pong ]");
 
