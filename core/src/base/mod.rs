@@ -20,6 +20,7 @@ pub mod trace;
 mod keys;
 mod map;
 mod order;
+mod page;
 
 pub mod sabotage;
 #[cfg(test)]
@@ -37,6 +38,7 @@ pub use kept::{KEPT_SLOT_COUNT, Kept};
 pub(crate) use keys::compare;
 pub use map::{VecMap, VecSet};
 pub use order::Order;
+pub use page::{PageWriter, RecordPage};
 pub use random::Random;
 pub use sabotage::{Bug, Sabotage};
 pub use time::{Micros, Now};

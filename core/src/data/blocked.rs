@@ -51,6 +51,8 @@ struct Part {
     failure: Option<Refusal>,
     /// It has not paused since.
     must_pause: bool,
+    /// It has heard of elements while it waited, and no pop has found them gone.
+    was_woken: bool,
 }
 
 /// See the module.
@@ -151,7 +153,7 @@ impl Blocked {
             Reply::Refused(refusal) => self.end(Ending::Refused(refusal)),
             reply => match reply.response() {
                 Some(response) if kind == PEEK => self.on_peeked(at, response),
-                Some(response) if response.is_null() => part.failure = None,
+                Some(response) if response.is_null() => (part.failure, part.was_woken) = (None, false),
                 Some(_) if self.is_over(now) && self.sabotage.is(Bug::TimeoutDropsPop) => {
                     self.end(Ending::TimedOut)
                 }
@@ -160,6 +162,7 @@ impl Blocked {
                     .end(Ending::Refused(Refusal::Invalid("internal error: unexpected reply from a shard"))),
             },
         }
+        self.parts[at].was_woken |= self.is_waiting && self.parts[at].is_ready;
         self.advance(now);
     }
 
@@ -235,11 +238,22 @@ impl Blocked {
     }
     fn wait(&mut self, at: usize, kind: u32, patience: Micros) {
         let (keys, waiter) = (self.parts[at].keys.clone(), Waiter { part: at as u32, ..self.waiter });
-        self.ask(at, kind, Op::Wait(Box::new(Wait { keys, kind: self.kind, waiter, patience })));
+        let (group, passes_on) = (self.call.group().cloned(), self.passes_on(at));
+        self.ask(
+            at,
+            kind,
+            Op::Wait(Box::new(Wait { keys, kind: self.kind, group, passes_on, waiter, patience })),
+        );
     }
+
+    /// Whether it has ended as the one consumer of its group that was woken.
+    fn passes_on(&self, at: usize) -> bool {
+        self.ending.is_some() && self.parts[at].was_woken && self.call.group().is_some()
+    }
+
     /// Has a wait answered at once.
     fn end_wait(&mut self, at: usize) {
-        if self.parts[at].is_parked {
+        if self.parts[at].is_parked || self.passes_on(at) {
             self.wait(at, END_WAIT, Micros(0));
         }
     }

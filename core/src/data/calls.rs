@@ -4,7 +4,7 @@
 use super::client::{Op, ReadReply, Refusal, Reply, WriteReply, check_size};
 use super::store::cell_of;
 use crate::ring::slot_of;
-use crate::value::{Call, Command, Draft, Expiry, Held, Response, Script, Stop, Transaction, Verdict};
+use crate::value::{Call, Draft, Effect, Expiry, Held, Response, Script, Stop, Transaction, Verdict};
 use crate::version::{ExpireWhen, Stamp};
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -145,7 +145,10 @@ pub fn call_from_script(
         || script.keys.first().map_or(call.key().is_none(), |first| is_of_slot(call.keys(), first));
     draft.note_reads(&call);
     match checked {
-        Ok(()) if is_allowed => Command::from(call).run(draft, None).map(Ok),
+        Ok(()) if script.only_reads && call.effect != Effect::Reads => {
+            Ok(Err(Refusal::Invalid("a read-only script cannot write")))
+        }
+        Ok(()) if is_allowed => call.run_as_part(draft).map(Ok),
         Ok(()) => Ok(call.wrong_argument(draft.keyspace, draft.now_ms()).ok_or(Refusal::CrossSlot)),
         Err(refusal) => Ok(Err(refusal)),
     }

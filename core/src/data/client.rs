@@ -177,6 +177,10 @@ pub struct Wait {
     pub keys: Vec<Bytes>,
     /// With elements of this type.
     pub kind: Kind,
+    /// The consumer group for which it waits. One entry wakes one waiter of each group.
+    pub group: Option<Bytes>,
+    /// It ends after entries were there. It may have left some, so the next waiters of its group look.
+    pub passes_on: bool,
     /// An earlier wait of the same waiter is answered at once.
     pub waiter: Waiter,
     /// At most so long.

@@ -11,6 +11,7 @@ use crate::ring::{ClusterView, Report};
 use crate::storage::{Space, Storage};
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use bytes::Bytes;
+use core::cell::RefCell;
 
 /// Who this shard is, and its limits.
 #[derive(Debug, Clone)]
@@ -290,20 +291,47 @@ pub enum Work {
     Measure,
 }
 
+/// A read of tables, with their files and their cache.
+pub type TableWork<'a> = dyn FnMut(&dyn Storage, &dyn lsm::CacheShards) + 'a;
+
 /// Reads tables at once. The driver lends it for what a step needs and was not read beforehand.
 pub trait Tables {
-    /// A point read.
-    fn read(&mut self, read: &lsm::TableRead) -> lsm::ReadDone;
-    /// A range read of one page.
-    fn scan(&mut self, scan: &lsm::Scan) -> Result<lsm::ScanPage, lsm::Error>;
+    /// Does a read, which may wait for the disk.
+    fn read(&mut self, work: &mut TableWork<'_>);
+
+    /// Does a read that must not wait. Returns `false` if it would have to, and then its result is void.
+    fn try_read(&mut self, work: &mut TableWork<'_>) -> bool;
 }
 
+/// For a driver without a page cache.
 impl Tables for (&dyn Storage, &mut lsm::BlockCache) {
-    fn read(&mut self, read: &lsm::TableRead) -> lsm::ReadDone {
-        read.run(self.0, self.1)
+    fn read(&mut self, work: &mut TableWork<'_>) {
+        work(self.0, &RefCell::new(&mut *self.1));
     }
-    fn scan(&mut self, scan: &lsm::Scan) -> Result<lsm::ScanPage, lsm::Error> {
-        scan.run(self.0, self.1)
+
+    fn try_read(&mut self, work: &mut TableWork<'_>) -> bool {
+        let misses = self.1.misses();
+        self.read(work);
+        self.1.misses() == misses
+    }
+}
+
+impl dyn Tables + '_ {
+    /// [`Tables::read`] with a result.
+    pub fn wait_for<T>(&mut self, read: impl Fn(&dyn Storage, &dyn lsm::CacheShards) -> T) -> T {
+        let mut result = None;
+        self.read(&mut |storage, cache| result = Some(read(storage, cache)));
+        result.expect("a read that may wait is done")
+    }
+
+    /// [`Tables::try_read`] with a result.
+    pub(super) fn at_once<T>(
+        &mut self,
+        read: impl Fn(&dyn Storage, &dyn lsm::CacheShards) -> T,
+    ) -> Option<T> {
+        let mut result = None;
+        let is_done = self.try_read(&mut |storage, cache| result = Some(read(storage, cache)));
+        result.filter(|_| is_done)
     }
 }
 
@@ -415,7 +443,7 @@ pub struct Counters {
     pub step_jobs: u64,
     /// Copies of whole journals that it has taken.
     pub journal_copies: u64,
-    /// Records that a step or a read had to get from the tables on the data thread.
+    /// Reads for which a step or a reader has waited on the data thread.
     pub reads_in_place: u64,
     /// Gauge: what the shard still lacks.
     #[serde(skip)]

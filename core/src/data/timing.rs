@@ -165,8 +165,6 @@ const _: () = assert!(
 pub const TURN_TIME: Micros = times(2, IN_PLACE_TIME);
 /// The limit for a transaction of a job that is not its first. A job takes no further one after this time.
 pub const IN_JOB_TIME: Micros = times(10, IN_PLACE_TIME);
-/// After one transaction has missed memory, others are expected to miss it for this long.
-pub const COLD_FOR: Micros = part(2, BACKGROUND_EVERY);
 
 const _: () = assert!(TURN_TIME.0 + IN_PLACE_TIME.0 < HEARTBEAT_EVERY.0, "steps delay no heartbeat for long");
 

@@ -71,8 +71,8 @@ impl Batch {
         }
         self.put(key, value, false);
     }
-    /// [`Batch::put`] of a key that surely has no value now. If that is the whole batch, and the key is deleted before the next flush, no
-    /// table gets a tombstone.
+    /// [`Batch::put`] of a key that surely has no value now. If that is the whole batch, and the key is deleted before the next flush, it
+    /// leaves no tombstone, whatever the filters say.
     pub(crate) fn create(&mut self, key: &[u8], value: &[u8]) {
         let is_first = self.bytes.is_empty();
         self.put(key, value, false);

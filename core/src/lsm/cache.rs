@@ -1,11 +1,12 @@
 //! A cache for blocks of tables.
 //!
 //! It evicts by the clock algorithm: a hand goes round the slots and takes the first one that was not used since it
-//! last came by. Large tables keep their index and filter blocks themselves, and borrow room for them from the cache.
+//! last came by. Tables keep their index and filter blocks themselves, and borrow room for them from the cache.
 
 use super::block::Block;
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
+use core::cell::RefCell;
 use core::hash::{BuildHasher, BuildHasherDefault, Hasher};
 use core::sync::atomic::{AtomicUsize, Ordering};
 use hashbrown::HashMap;
@@ -42,6 +43,13 @@ pub(super) struct CacheKey {
 pub trait CacheShards {
     /// Calls `work` with one of the caches: always the same one for the same `hash`.
     fn with(&self, hash: u32, work: &mut dyn FnMut(&mut BlockCache));
+}
+
+/// For a driver with one thread.
+impl CacheShards for RefCell<&mut BlockCache> {
+    fn with(&self, _: u32, work: &mut dyn FnMut(&mut BlockCache)) {
+        work(&mut self.borrow_mut());
+    }
 }
 
 /// The cache that a read uses.

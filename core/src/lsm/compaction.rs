@@ -14,7 +14,7 @@ use super::{
     Options,
     ranges::Ranges,
     table::Table,
-    version::{Added, Edit, LEVEL_LAST, Removed, Run, Version},
+    version::{Added, Edit, LEVEL_LAST, Removed, Run, Version, first_to_read},
 };
 use crate::base::{Bug, Order};
 use alloc::{sync::Arc, vec::Vec};
@@ -84,6 +84,8 @@ pub(super) struct MergePlan {
     pub(super) bytes_max: u64,
     /// Its only input is the last of `runs`, and stays in its run. The others only say which of its records are hidden.
     pub(super) is_purge: bool,
+    /// All runs that are older than its inputs, where its keys lie.
+    pub(super) older: Vec<Arc<Run>>,
 }
 
 impl MergePlan {
@@ -91,6 +93,12 @@ impl MergePlan {
     pub(super) fn is_last(&self) -> bool {
         self.level == LEVEL_LAST
     }
+
+    /// Whether a tombstone of that key may hide a record that is not merged with it.
+    pub(super) fn needs_tombstone(&self, key: &[u8]) -> bool {
+        first_to_read(self.older.iter(), key).is_some()
+    }
+
     pub(super) fn bytes(&self) -> u64 {
         self.inputs.iter().map(|input| input.table.file_bytes).sum()
     }
@@ -172,7 +180,7 @@ pub(super) fn pick(version: &Version, options: &Options, swept: &mut Swept) -> O
     let count = if version.is_wasteful { runs.len() } else { runs.len().min(INPUT_RUN_COUNT_MAX) };
     let oldest = &runs[runs.len() - count..];
     if level < lowest {
-        return Some(merge_down(level, oldest));
+        return Some(merge_down(version, level, oldest));
     }
     if version.is_wasteful || swept.level != level || runs.iter().all(|run| run.id >= swept.run_end) {
         if !(is_full(&level) || version.is_wasteful || version.is_top_heavy) {
@@ -180,7 +188,7 @@ pub(super) fn pick(version: &Version, options: &Options, swept: &mut Swept) -> O
         }
         let is_small = version.level_bytes(level) * SIZE_RATIO < version.level_bytes(LEVEL_LAST);
         if is_small && level + 1 < LEVEL_LAST && !version.is_wasteful {
-            return Some(merge_down(level, oldest));
+            return Some(merge_down(version, level, oldest));
         }
         *swept = Swept { level, run_end: oldest[0].id + 1 };
     }
@@ -203,7 +211,8 @@ pub(super) fn purge(version: &Version, number: u64) -> Option<MergePlan> {
         runs.push(Arc::new(Run { id: run.id, tables: alloc::vec![table.clone()], has_ranges: false }));
         let inputs = alloc::vec![Input { level, run: run.id, table: table.clone() }];
         let (from, to) = (table.from.clone(), Some(table.to.clone()));
-        return Some(MergePlan { inputs, runs, from, to, level, bytes_max: u64::MAX, is_purge: true });
+        let older = version.runs().skip_while(|other| !Arc::ptr_eq(other, run)).skip(1).cloned().collect();
+        return Some(MergePlan { inputs, runs, from, to, level, bytes_max: u64::MAX, is_purge: true, older });
     }
     None
 }
@@ -216,7 +225,8 @@ fn inputs_of(level: u8, runs: &[Arc<Run>]) -> Vec<Input> {
     runs.iter().flat_map(of_run).collect()
 }
 
-fn merge_down(level: u8, runs: &[Arc<Run>]) -> Plan {
+/// `runs` are the oldest of their level.
+fn merge_down(version: &Version, level: u8, runs: &[Arc<Run>]) -> Plan {
     let inputs = inputs_of(level, runs);
     let mut sorted: Vec<&Table> = inputs.iter().map(|input| &*input.table).collect();
     sorted.order_by(|one, two| one.from.cmp(&two.from));
@@ -224,7 +234,17 @@ fn merge_down(level: u8, runs: &[Arc<Run>]) -> Plan {
         return Plan::Move { inputs, level: level + 1 };
     }
     let (runs, from, level) = (runs.to_vec(), Bytes::new(), level + 1);
-    Plan::Merge(MergePlan { inputs, runs, from, to: None, level, bytes_max: u64::MAX, is_purge: false })
+    let older = version.levels().skip(level.into()).flatten().cloned().collect();
+    Plan::Merge(MergePlan {
+        inputs,
+        runs,
+        from,
+        to: None,
+        level,
+        bytes_max: u64::MAX,
+        is_purge: false,
+        older,
+    })
 }
 
 /// The next piece of a sweep of `runs` into the last level. They come with their levels, newest first, and no other upper run is
@@ -287,6 +307,7 @@ pub(super) fn sweep(
         level: LEVEL_LAST,
         bytes_max,
         is_purge: false,
+        older: Vec::new(),
     }))
 }
 

@@ -9,7 +9,7 @@
 //! The parts beside it, in reading order:
 //!
 //! - a write: `batch.rs`, `log.rs`, `memtable.rs`;
-//! - a read: `rows.rs`, `read.rs`, `table.rs`, and `scan.rs` for ranges;
+//! - a read: `rows.rs`, `read.rs`, `table.rs`, and `scan.rs` and `range_cache.rs` for ranges;
 //! - in the background: `upkeep.rs` says what is due, `compaction.rs` chooses what to merge, `job.rs` does the work, and
 //!   `manifest.rs` makes the result count;
 //! - writes that outrun that work: `pressure.rs`;
@@ -18,17 +18,19 @@
 
 use super::{
     Batch, Error, Event, Job, JobDone, LogDone, LogPicture, LogSync, LogSyncDone, LogWrite, Lookup, Options,
-    ReadDone, Recovery, Scan, ScanRange, TableRead, Ticket,
+    RangePage, ReadDone, Recovery, Scan, ScanRange, TableRead, Ticket,
     cache::BlockCache,
     entry::{Kind, LARGE_BYTES},
     event::Events,
     log::{self, Log},
-    memtable::{Frozen, Memtable, Shared},
+    memtable::{Frozen, Memtable, OrderedRanges, Shared},
     pressure::Pressure,
+    range_cache::RangeCache,
     read::FirstRun,
     recover::{self, Recovered},
     reserve::{DiskState, Purpose, Reserve},
     rows::Rows,
+    scan::Places,
     upkeep::{Counts, Upkeep},
     version::{LEVEL_LAST, Version},
 };
@@ -55,6 +57,10 @@ const LARGE_COPIES: u64 = 12;
 const EVICTED_BYTES: u64 = 1 << 20;
 /// While something waits for space, every so many refused writes one more try is made (the first ones more often).
 const RETRY_EVERY: u64 = 64;
+
+/// The range cache may take this part of a memtable's size, and at least so many bytes.
+const RANGE_CACHE_PART: u64 = 16;
+const RANGE_CACHE_BYTES_MIN: u64 = 4 << 10;
 
 /// Sizes and counts for status pages and metrics.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
@@ -111,6 +117,7 @@ pub struct Db {
     active: Memtable,
     /// Oldest first.
     frozen: VecDeque<Frozen>,
+    range_cache: RangeCache,
     log: Log,
     /// What the manifest names: the tables that reads ask.
     version: Arc<Version>,
@@ -135,9 +142,19 @@ impl Db {
         cache: &mut BlockCache,
         options: Options,
     ) -> Result<(Db, Recovery), Error> {
+        Db::open_ordering(storage, cache, options, OrderedRanges::default())
+    }
+
+    /// The same for an owner that will scan these ranges often.
+    pub(crate) fn open_ordering(
+        storage: &mut dyn Storage,
+        cache: &mut BlockCache,
+        options: Options,
+        ordered: OrderedRanges,
+    ) -> Result<(Db, Recovery), Error> {
         let options = options.clamped();
         cache.retain(|key| key.space != options.cache_space);
-        let (recovered, recovery) = recover::recover(storage, &options)?;
+        let (recovered, recovery) = recover::recover(storage, &options, ordered)?;
         Ok((Db::new(options, recovered), recovery))
     }
     /// The format of what is there; `None` if there is no engine. [`Error::FormatTooNew`] if this build does not know it.
@@ -153,6 +170,9 @@ impl Db {
             removals: 0,
             active,
             frozen: frozen.into(),
+            range_cache: RangeCache::new(
+                (u64::from(options.memtable_bytes) / RANGE_CACHE_PART).max(RANGE_CACHE_BYTES_MIN),
+            ),
             log: Log::new(options.segment_bytes(), last, ready, segments),
             version: Arc::new(state.version.clone()),
             given_bytes: 0,
@@ -193,17 +213,25 @@ impl Db {
         let short = batch.source().and_then(|key| batch.with_references(&self.get_in_memory(key)??));
         let (bytes, new_number) = (batch.as_bytes(), || self.upkeep.next_number());
         self.reserve.spend(bytes.len());
+        self.range_cache.apply(bytes);
         let count = self.active.count();
+        let may_be_older = &|key: &[u8]| {
+            self.frozen.iter().any(|Frozen { table, .. }| table.get(key, table.hash(key)).is_some())
+                || self.version.first_to_read(key).is_some()
+        };
         let (ticket, applied) = if (bytes.len() < LARGE_BYTES && batch.unlogged_bytes == 0) || short.is_some()
         {
             let logged = short.as_ref().unwrap_or(batch).as_bytes();
-            (self.log.append(logged, new_number), self.active.apply_logged(bytes, logged.len()))
+            (self.log.append(logged, new_number), self.active.apply_logged(bytes, logged.len(), may_be_older))
         } else {
             let (ticket, shared) = match batch.unlogged_bytes {
                 0 => self.log.append_large(bytes, new_number),
                 skipped => (self.log.append(&bytes[skipped..], new_number), Bytes::copy_from_slice(bytes)),
             };
-            (ticket, self.active.apply_shared(Shared { batch: &shared, is_bulk: batch.is_bulk }))
+            (
+                ticket,
+                self.active.apply_shared(Shared { batch: &shared, is_bulk: batch.is_bulk }, may_be_older),
+            )
         };
         self.removals += applied.expect("a batch reads back what its own methods wrote");
         if batch.creates_key && self.active.count() > count {
@@ -532,6 +560,13 @@ impl Db {
             None => self.version.first_to_read(key).map_or(Ok(None), |run| Err(FirstRun(run))),
         }
     }
+
+    /// The value of a key, if memory knows it or the filters in memory deny it. A deletion may leave nothing
+    /// else that says so.
+    pub(crate) fn get_if_known(&mut self, key: &[u8]) -> Option<Option<Bytes>> {
+        self.get_in_memory(key).or_else(|| self.version.first_to_read(key).is_none().then_some(None))
+    }
+
     /// True if the key with this [`Db::hash`] surely has no row.
     #[inline]
     pub(crate) fn lacks_row(&self, hash: u64) -> bool {
@@ -584,8 +619,40 @@ impl Db {
     }
     /// A page of a range.
     pub fn scan(&mut self, range: ScanRange) -> Scan {
-        let frozen = self.frozen.iter().rev().map(|frozen| frozen.table.clone()).collect();
-        Scan::new(range, &mut self.active, frozen, self.version.clone(), self.options.cache_space)
+        let places = self.places_for(&range);
+        Scan::new(range, places)
+    }
+
+    /// The same for a reader that only borrows the records. `Err` is the scan that has the page if it takes
+    /// tables. The range must have no annotations.
+    pub(crate) fn lend_range(&mut self, mut range: ScanRange) -> Result<RangePage, Scan> {
+        if range.from >= range.to {
+            return Ok(RangePage::default());
+        }
+        let cached_from = loop {
+            match self.range_cache.read(&range) {
+                Ok(RangePage { records, end: Some(end), .. }) if records.is_empty() => {
+                    *range.ends_mut().0 = end
+                }
+                Ok(page) => return Ok(page),
+                Err(bound) => break bound,
+            }
+        };
+        let is_partial = cached_from.map(|bound| *range.ends_mut().1 = bound).is_some();
+        let places = self.places_for(&range);
+        Scan::lend(range, is_partial, places)
+    }
+
+    /// Keeps a page of such a scan if that has passed many deleted records, so that the next one need not. Only
+    /// if nothing in its range was written since the scan began.
+    pub(crate) fn remember_range(&mut self, page: &RangePage) {
+        self.range_cache.remember(page);
+    }
+
+    fn places_for(&mut self, range: &ScanRange) -> Places<'_> {
+        self.active.note_scan(&range.from, &range.to);
+        let Db { active, frozen, version, options, .. } = self;
+        Places { active, frozen, version, space: options.cache_space }
     }
 
     // --- handing work out and in ---
@@ -750,6 +817,7 @@ impl Db {
     /// [`Db::check`], and every memtable's order: slow, for tests and simulations.
     pub fn check_deeply(&self) -> Result<(), &'static str> {
         self.check()?;
+        self.range_cache.check()?;
         self.memtables().try_for_each(Memtable::check)
     }
     /// Reads every table and checks all that can be checked. The first damage is the answer.

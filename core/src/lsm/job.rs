@@ -330,9 +330,7 @@ impl Flush {
             }
             self.memtable.look_ahead(position);
             let (key, value) = (slot.key(), slot.value_slice());
-            if slot.kind != Kind::Deleted || !self.memtable.is_created(position) {
-                self.writer.push(storage, key, slot.kind, value)?;
-            }
+            self.writer.push(storage, key, slot.kind, value)?;
             done += (key.len() + value.len()) as u64;
             position = self.memtable.next(position);
         }
@@ -378,7 +376,7 @@ impl Compaction {
             }
             merge.load(&mut Loader { storage: &*storage, cache: Cache::None, space: self.space })?;
             let (key, kind, value) = (merge.key().unwrap_or_default(), merge.kind(), merge.value_slice());
-            let is_dropped = (kind == Kind::Deleted && plan.is_last())
+            let is_dropped = (kind == Kind::Deleted && !plan.needs_tombstone(key))
                 || (kind == Kind::Dead && options.sabotage.is(Bug::TombstoneDroppedEarly));
             if !is_dropped {
                 self.writer.push(storage, key, kind, value)?;

@@ -5,7 +5,10 @@
 //! Order costs more than all the rest of a write, and most memtables are asked for it once, when they are flushed. So a
 //! memtable keeps none at first, and a scan picks its records out of all. After some scans, slots are put into a B+-tree, a
 //! share with each scan, and scans pick their records out of the rest. The memtables that follow keep order from the start,
-//! until one is scanned little.
+//! until one is scanned little. The engine's owner may name [ranges](OrderedRanges) that are in order from the start. Their
+//! scans do not count, and never look at other keys.
+//!
+//! A deletion leaves no tombstone if no older memtable and no table can have its key.
 //!
 //! One writer. A frozen memtable is shared behind an `Arc` and never changes; who wants the order that it lacks sorts it, once.
 
@@ -15,7 +18,7 @@ mod tree;
 use super::{
     annotations::{Annotations, annotations_key},
     batch::{Op, Ops},
-    entry::{Kind, TOUCH_COUNT, touch},
+    entry::{Kind, TOUCH_COUNT, compare, touch},
     ranges::Ranges,
     rows::Rows,
 };
@@ -24,7 +27,7 @@ use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use once_cell::race::OnceBox;
 use slots::Slots;
-pub(super) use slots::{Shared, Slot};
+pub(super) use slots::{Record, Shared, Slot};
 use tree::Tree;
 
 /// While this last part of a memtable fills, its records are copied out of their rows. All at once would hold everybody up.
@@ -41,6 +44,20 @@ const HUNG_BY_SCAN: u32 = if cfg!(test) { 64 } else { 2048 };
 /// Where a cursor stands: a leaf and a slot in it, or 0 and a place in the order of all. `None` is past the end.
 pub(super) type Position = Option<(u32, u32)>;
 
+/// Says whether all keys from one through another are kept in order as they are written. If it holds for two
+/// keys, it must hold for each key between them.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct OrderedRanges(pub(crate) fn(&[u8], &[u8]) -> bool);
+
+impl Default for OrderedRanges {
+    fn default() -> OrderedRanges {
+        OrderedRanges(|_, _| false)
+    }
+}
+
+/// Says whether an older memtable or a table may have a value of a key.
+pub(super) type MayBeOlder<'a> = &'a dyn Fn(&[u8]) -> bool;
+
 fn place_in(sorted: &[u32], index: u32) -> Position {
     ((index as usize) < sorted.len()).then_some((0, index))
 }
@@ -51,6 +68,7 @@ pub(super) struct Memtable {
     /// The slots in order of their keys, sorted for the first reader that needs it. Unused while the tree has them in order.
     sorted: OnceBox<Vec<u32>>,
     scans: u32,
+    ordered: OrderedRanges,
     pub(super) ranges: Ranges,
     /// The size at which it is frozen.
     bytes_max: u64,
@@ -78,17 +96,17 @@ pub(super) struct Frozen {
 }
 
 impl Memtable {
-    pub(super) fn new(memtable_bytes: u32, hash_seed: u64) -> Memtable {
-        Memtable::of(Slots::new(memtable_bytes, hash_seed), u64::from(memtable_bytes))
+    pub(super) fn new(memtable_bytes: u32, hash_seed: u64, ordered: OrderedRanges) -> Memtable {
+        Memtable::of(Slots::new(memtable_bytes, hash_seed), u64::from(memtable_bytes), ordered)
     }
-    fn of(slots: Slots, bytes_max: u64) -> Memtable {
-        let mut memtable = Memtable { bytes_max, ..Memtable::default() };
+    fn of(slots: Slots, bytes_max: u64, ordered: OrderedRanges) -> Memtable {
+        let mut memtable = Memtable { bytes_max, ordered, ..Memtable::default() };
         memtable.tree.slots = slots;
         memtable
     }
     /// The one that takes writes after this one, and its rows. This one can be frozen then.
     pub(super) fn successor(&mut self) -> Memtable {
-        let mut next = Memtable::of(self.tree.slots.successor(), self.bytes_max);
+        let mut next = Memtable::of(self.tree.slots.successor(), self.bytes_max, self.ordered);
         next.annotations = core::mem::take(&mut self.annotations);
         next.tree.keeps_order = self.scans > SCANS_WITHOUT_ORDER;
         next
@@ -115,18 +133,19 @@ impl Memtable {
     pub(super) fn hash(&self, key: &[u8]) -> u64 {
         self.tree.slots.hash(key)
     }
-    /// Its size, by which it is frozen. It bounds its memory and its part of the log, so overwritten records count.
+    /// Its size, by which it is frozen. It bounds its memory and its part of the log, so overwritten and removed records count.
     pub(super) fn bytes(&self) -> u64 {
         self.batch_bytes - self.referenced_bytes.min(self.tree.slots.freed_bytes)
-            + self.tree.count * SLOT_OVERHEAD_BYTES
+            + u64::from(self.tree.slots.count) * SLOT_OVERHEAD_BYTES
             + self.ranges.bytes()
     }
     /// Records in it.
     pub(super) fn count(&self) -> u64 {
         self.tree.count
     }
+    /// Whether nothing was written to it. One whose records are all gone again still has its part of the log.
     pub(super) fn is_empty(&self) -> bool {
-        self.tree.count == 0 && self.ranges.is_empty()
+        self.bytes() == 0
     }
     /// Bytes of the largest batch in it; 0 if there was no large one.
     pub(super) fn largest(&self) -> u64 {
@@ -142,25 +161,39 @@ impl Memtable {
     pub(super) fn removals(&self) -> u64 {
         self.removals
     }
-    /// Applies the changes of a batch in order, to the rows too. Returns how many ranges it removed. An error leaves the changes
-    /// before it applied.
-    pub(super) fn apply(&mut self, batch: &[u8]) -> Result<u64, DecodeError> {
-        self.apply_from(batch, None)
-    }
-    /// The same for a batch that takes `logged_bytes` in the log.
+
+    /// [`Memtable::apply`] for a batch that takes `logged_bytes` in the log.
     #[inline]
-    pub(super) fn apply_logged(&mut self, batch: &[u8], logged_bytes: usize) -> Result<u64, DecodeError> {
+    pub(super) fn apply_logged(
+        &mut self,
+        batch: &[u8],
+        logged_bytes: usize,
+        may_be_older: MayBeOlder<'_>,
+    ) -> Result<u64, DecodeError> {
         self.referenced_bytes += batch.len().saturating_sub(logged_bytes) as u64;
-        self.apply(batch)
+        self.apply(batch, None, may_be_older)
     }
+
     /// The same for a large batch, whose bytes it shares with the log.
-    pub(super) fn apply_shared(&mut self, shared: Shared<'_>) -> Result<u64, DecodeError> {
+    pub(super) fn apply_shared(
+        &mut self,
+        shared: Shared<'_>,
+        may_be_older: MayBeOlder<'_>,
+    ) -> Result<u64, DecodeError> {
         let bytes = shared.batch.len() as u64;
         self.largest = self.largest.max(bytes);
         self.bulk_bytes += if shared.is_bulk { bytes } else { 0 };
-        self.apply_from(shared.batch, Some(shared))
+        self.apply(shared.batch, Some(shared), may_be_older)
     }
-    fn apply_from(&mut self, batch: &[u8], shared: Option<Shared<'_>>) -> Result<u64, DecodeError> {
+
+    /// Applies the changes of a batch in order, to the rows too. Returns how many ranges it removed. An error leaves the changes
+    /// before it applied.
+    fn apply(
+        &mut self,
+        batch: &[u8],
+        shared: Option<Shared<'_>>,
+        may_be_older: MayBeOlder<'_>,
+    ) -> Result<u64, DecodeError> {
         if self.sorted.get().is_some() {
             self.sorted = OnceBox::new();
         }
@@ -169,9 +202,12 @@ impl Memtable {
         while let Some(op) = ops.next()? {
             match op {
                 Op::Write { kind, key, key_len, end } => {
+                    let record = &batch[key..end];
                     self.removals += u64::from(kind == Kind::Deleted);
-                    if self.tree.slots.write(kind, &batch[key..end], key_len, shared) {
-                        self.tree.on_added();
+                    if kind != Kind::Deleted
+                        || !self.remove_without_tombstone(&record[..key_len], may_be_older)
+                    {
+                        self.write(kind, record, key_len, shared);
                     }
                 }
                 Op::DeleteRange { from, from_len, end } => {
@@ -179,8 +215,8 @@ impl Memtable {
                     let from = to.split_to(from_len);
                     range_count += 1;
                     self.removals += 1;
-                    self.note_scan(); // Without an order, it costs as much.
-                    self.tree.remove_range(&from, &to);
+                    self.note_scan(&from, &to); // Without an order, it costs as much.
+                    self.tree.remove_range(&from, &to, self.keeps_in_order(&from, &to));
                     self.tree.slots.rows.remove_range(&from, &to);
                     self.annotations.on_range_removed(&from, &to);
                     self.ranges.insert(from, to);
@@ -194,13 +230,31 @@ impl Memtable {
         }
         Ok(range_count)
     }
+
+    #[inline]
+    fn write(&mut self, kind: Kind, record: &[u8], key_len: usize, shared: Option<Shared<'_>>) {
+        if self.tree.slots.write(kind, record, key_len, shared) {
+            let key = &record[..key_len];
+            self.tree.on_added(key, self.keeps_in_order(key, key));
+        }
+    }
+
+    /// Removes the slot and the row of a key that only this memtable knows. Returns whether it has. A key
+    /// without a slot is probably older, so the filters are not asked for it.
+    fn remove_without_tombstone(&mut self, key: &[u8], may_be_older: MayBeOlder<'_>) -> bool {
+        let hash = self.hash(key);
+        let is_only_here = |number: &u32| self.created.binary_search(number).is_ok() || !may_be_older(key);
+        let Some(number) = self.tree.slots.find(key, hash).filter(is_only_here) else { return false };
+        self.tree.remove(key, number);
+        self.tree.slots.rows.remove(key, hash);
+        true
+    }
+
     /// Makes a record of the annotations that are pending. `ticket` is that of the last batch.
     pub(super) fn store_annotations(&mut self, ticket: u64) {
         if let Some(record) = self.annotations.take_record(ticket) {
             self.sorted = OnceBox::new();
-            if self.tree.slots.write(Kind::Live, &record, annotations_key(ticket).len(), None) {
-                self.tree.on_added();
-            }
+            self.write(Kind::Live, &record, annotations_key(ticket).len(), None);
         }
     }
     /// See [`super::Db::touch`].
@@ -214,7 +268,7 @@ impl Memtable {
         else {
             return;
         };
-        let numbers = self.sorted().unwrap_or(&self.tree.leaves[leaf as usize].numbers);
+        let numbers = self.sorted().unwrap_or_else(|| &self.tree.leaves[leaf as usize].numbers);
         let mut records = [&[][..]; TOUCH_COUNT];
         for (record, number) in records.iter_mut().zip(&numbers[index as usize..]) {
             *record = &self.tree.slots.shared(*number).bytes;
@@ -227,53 +281,73 @@ impl Memtable {
         Some(self.tree.slots.shared(self.tree.slots.find_shared(key, hash)?))
     }
     /// The record of `key`, in a row or not.
-    pub(super) fn peek(&self, key: &[u8]) -> Option<Slot> {
-        Some(self.tree.slots.copy(self.tree.slots.find(key)?))
+    pub(super) fn peek(&self, key: &[u8]) -> Option<Record<'_>> {
+        Some(self.tree.slots.record(self.tree.slots.find(key, self.hash(key))?))
     }
-    /// It is scanned, while it takes writes: after some scans, it puts its slots in order.
-    pub(super) fn note_scan(&mut self) {
+
+    #[inline]
+    fn keeps_in_order(&self, from: &[u8], to: &[u8]) -> bool {
+        (self.ordered.0)(from, to)
+    }
+
+    /// A range is scanned while it takes writes: after some scans, it puts its slots in order.
+    pub(super) fn note_scan(&mut self, from: &[u8], to: &[u8]) {
+        if self.keeps_in_order(from, to) {
+            return;
+        }
         self.scans = self.scans.saturating_add(1);
         if self.scans > SCANS_WITHOUT_ORDER {
             self.tree.keeps_order = true;
             self.tree.hang_some(HUNG_BY_SCAN);
         }
     }
+
     /// The first records of `from..to`, or the last ones in reverse, whether they are in order or not.
-    pub(super) fn copy(
+    #[inline]
+    pub(super) fn records(
         &self,
         from: &[u8],
         to: &[u8],
         limit: usize,
         reverse: bool,
-    ) -> impl Iterator<Item = Slot> {
-        let tree = &self.tree;
-        let mut waiting = match tree.is_ordered() {
-            true => Vec::new(),
-            false => tree.slots.select(tree.hung, from, Some(to), limit, reverse),
-        }
-        .into_iter()
-        .peekable();
-        let (leaf, index) = tree.lower_bound(if reverse { to } else { from });
-        let mut at = if reverse { tree.backward(leaf, index) } else { tree.forward(leaf, index) };
-        let next = move || {
-            let hung = at.map(|(leaf, index)| tree.leaves[leaf as usize].numbers[index as usize]);
-            let hung = hung.filter(|number| (from..to).contains(&tree.slots.key(*number)));
-            let is_hung_next =
-                |(hung, waiting): (u32, u32)| (tree.slots.key(hung) < tree.slots.key(waiting)) != reverse;
-            let number = match hung {
-                Some(hung) if waiting.peek().is_none_or(|waiting| is_hung_next((hung, *waiting))) => {
-                    at = at.and_then(|(leaf, index)| match reverse {
-                        true => tree.backward(leaf, index),
-                        false => tree.forward(leaf, index + 1),
-                    });
-                    hung
-                }
-                _ => waiting.next()?,
-            };
-            Some(tree.slots.copy(number))
+    ) -> impl Iterator<Item = Record<'_>> {
+        let is_inside = move |record: &Record<'_>| match reverse {
+            true => compare(record.key, from).is_ge(),
+            false => compare(record.key, to).is_lt(),
         };
-        core::iter::from_fn(next).take(limit)
+        let numbers = self.numbers(from, Some(to), limit, reverse);
+        numbers.take(limit).map(|number| self.tree.slots.record(number)).take_while(is_inside)
     }
+
+    /// Merges the slots in the tree with the first `limit` of `from..to` that wait. Those in the tree go on
+    /// beyond the range.
+    #[inline]
+    fn numbers(
+        &self,
+        from: &[u8],
+        to: Option<&[u8]>,
+        limit: usize,
+        reverse: bool,
+    ) -> impl Iterator<Item = u32> {
+        let tree = &self.tree;
+        let waiting = match tree.is_ordered() || to.is_some_and(|to| self.keeps_in_order(from, to)) {
+            true => Vec::new(),
+            false => tree.slots.select(tree.hung, from, to, limit, reverse),
+        };
+        let mut waiting = waiting.into_iter().peekable();
+        let (leaf, index) = tree.lower_bound(to.filter(|_| reverse).unwrap_or(from));
+        let mut at = if reverse { tree.backward(leaf, index) } else { tree.forward(leaf, index) };
+        core::iter::from_fn(move || {
+            let Some((leaf, index)) = at else { return waiting.next() };
+            let hung = tree.leaves[leaf as usize].numbers[index as usize];
+            let is_before = |number: &u32| (tree.slots.key(*number) < tree.slots.key(hung)) != reverse;
+            waiting.next_if(is_before).or_else(|| {
+                at = if reverse { tree.backward(leaf, index) } else { tree.forward(leaf, index + 1) };
+                Some(hung)
+            })
+        })
+    }
+
     /// Whether it can be read in order without being sorted first.
     pub(super) fn has_order(&self) -> bool {
         self.tree.is_ordered() || self.sorted.get().is_some()
@@ -284,16 +358,12 @@ impl Memtable {
         if self.tree.is_ordered() {
             return None;
         }
-        let sort = || Box::new(self.tree.slots.select(0, &[], None, usize::MAX, false));
+        let sort = || Box::new(self.numbers(&[], None, usize::MAX, false).collect());
         Some(self.sorted.get_or_init(sort))
     }
     /// The key that was added last had no value before.
     pub(super) fn note_created(&mut self) {
         self.created.push(self.tree.slots.count - 1);
-    }
-    /// Whether a tombstone there would hide nothing.
-    pub(super) fn is_created(&self, position: Position) -> bool {
-        self.number(position).is_some_and(|number| self.created.binary_search(&number).is_ok())
     }
     /// A record of a frozen memtable.
     pub(super) fn slot(&self, position: Position) -> Option<&Slot> {
@@ -371,13 +441,13 @@ mod tests {
 
     #[test]
     fn records_lie_in_their_rows_alone_until_the_memtable_is_nearly_full() {
-        let mut memtable = Memtable::new(1 << 18, 7);
+        let mut memtable = Memtable::new(1 << 18, 7, OrderedRanges::default());
         memtable.with_rows(|rows| *rows = Rows::new(1 << 20));
         let mut copied_before = 0;
         while memtable.bytes() < 1 << 18 {
             let mut batch = Batch::new();
             batch.put(&memtable.count().to_be_bytes(), &[7; 100], false);
-            memtable.apply(batch.as_bytes()).unwrap();
+            memtable.apply(batch.as_bytes(), None, &|_| true).unwrap();
             let keys = (0..memtable.count()).map(u64::to_be_bytes);
             let copied = keys.filter(|key| memtable.get(key, memtable.hash(key)).is_some()).count();
             assert!(copied == 0 || memtable.bytes() > 15 << 14);
@@ -391,7 +461,10 @@ mod tests {
     fn a_memtable_agrees_with_a_btree_map_whenever_it_is_scanned_first() {
         for seed in 0..60 {
             let mut random = Random::new(seed);
-            let mut memtable = Memtable::new(1 << random.between(12, 20), 7);
+            let ordered = OrderedRanges(|from, to| from >= &b"2"[..] && to < &b"6"[..]);
+            let mut memtable = Memtable::new(1 << random.between(12, 20), 7, ordered);
+            // The other keys leave no tombstones.
+            let older_count = [0, 100, u64::MAX][random.below(3) as usize];
             memtable
                 .with_rows(|rows| *rows = Rows::new([0, 3_000, 40_000, 1 << 20][random.below(4) as usize]));
             let mut model = BTreeMap::<Vec<u8>, (Kind, Vec<u8>)>::new();
@@ -407,15 +480,15 @@ mod tests {
                 if random.below(scan_every) == 0 {
                     let (from, to) = (key(random.below(key_count)), key(random.below(key_count)));
                     let (limit, reverse) = (random.below(50) as usize, random.chance(1, 2));
-                    memtable.note_scan();
-                    let copied: Vec<Slot> = memtable.copy(&from, &to, limit, reverse).collect();
+                    memtable.note_scan(&from, &to);
                     let range = || model.iter().filter(|(key, _)| from <= **key && **key < to);
                     let expected: Vec<&Vec<u8>> = if reverse {
                         range().rev().take(limit).map(|(key, _)| key).collect()
                     } else {
                         range().take(limit).map(|(key, _)| key).collect()
                     };
-                    assert!(copied.iter().map(Slot::key).eq(expected), "seed {seed}");
+                    let found = memtable.records(&from, &to, limit, reverse);
+                    assert!(found.map(|record| record.key).eq(expected), "seed {seed}");
                 }
                 if random.below(1_000) == 0 {
                     memtable.check().unwrap();
@@ -431,9 +504,11 @@ mod tests {
                             continue;
                         }
                     }
-                    1..20 => {
+                    dice if dice < [20, 120][step as usize / 1_000 % 2] => {
                         batch.delete(&key(number));
-                        model.insert(key(number), (Kind::Deleted, Vec::new()));
+                        if number < older_count || model.remove(&key(number)).is_none() {
+                            model.insert(key(number), (Kind::Deleted, Vec::new()));
+                        }
                     }
                     _ => {
                         let length = if random.chance(1, 50) { 300 } else { random.below(4) };
@@ -443,10 +518,10 @@ mod tests {
                         model.insert(key(number), (kind, value));
                     }
                 }
-                memtable.apply(batch.as_bytes()).unwrap();
+                memtable.apply(batch.as_bytes(), None, &|_| number < older_count).unwrap();
             }
             memtable.check().unwrap();
-            assert!(model.iter().all(|(key, (_, value))| memtable.peek(key).unwrap().value() == value));
+            assert!(model.iter().all(|(key, (_, value))| memtable.peek(key).unwrap().value == value));
             let next = memtable.successor();
             assert!(model.keys().all(|key| next.peek(key).is_none()), "a link outlives its memtable");
             let mut position = memtable.first();

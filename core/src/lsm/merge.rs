@@ -9,36 +9,52 @@ use super::{
     table::{Loader, TableCursor},
     version::Run,
 };
+use crate::base::RecordPage;
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
+use core::cmp::Ordering;
 
 /// Records of one memtable or run, and what it removes from older ones.
 #[derive(Debug, Clone)]
 pub(super) struct Source {
     content: Content,
     ranges: SourceRanges,
-    /// The current key; meaningless when `is_done`.
+    /// The current key of a run, which is not whole in its block.
     key: Vec<u8>,
     prefix: u64,
     is_done: bool,
 }
 
+/// Records of a memtable, in the order in which they are to come.
+#[derive(Debug, Default)]
+pub(super) struct Copied {
+    pub(super) records: RecordPage,
+    /// The indexes of the tombstones among them, in ascending order.
+    pub(super) tombstones: Vec<usize>,
+}
+
+impl Copied {
+    /// Returns the index of the first record whose key is not passed.
+    fn seek(&self, is_passed: impl Fn(&[u8]) -> bool) -> usize {
+        let (mut low, mut high) = (0, self.records.len());
+        // Most scans begin with the first record.
+        let mut middle = 0;
+        while low < high {
+            match self.records.key(middle).is_some_and(&is_passed) {
+                true => low = middle + 1,
+                false => high = middle,
+            }
+            middle = low.midpoint(high);
+        }
+        low
+    }
+}
+
 #[derive(Debug, Clone)]
 enum Content {
-    /// Slots in the order in which they are to come.
-    Copied {
-        slots: Vec<Slot>,
-        at: usize,
-    },
-    Memory {
-        table: Arc<Memtable>,
-        position: Position,
-    },
-    Run {
-        run: Arc<Run>,
-        at: usize,
-        cursor: Option<TableCursor>,
-    },
+    Copied { copied: Arc<Copied>, at: usize },
+    Memory { table: Arc<Memtable>, position: Position },
+    Run { run: Arc<Run>, at: usize, cursor: Option<TableCursor> },
 }
 
 #[derive(Debug, Clone)]
@@ -62,9 +78,9 @@ impl Source {
     fn new(content: Content, ranges: SourceRanges) -> Source {
         Source { content, ranges, key: Vec::new(), prefix: 0, is_done: false }
     }
-    pub(super) fn copied(slots: Vec<Slot>, ranges: Ranges) -> Source {
+    pub(super) fn copied(copied: Copied, ranges: Ranges) -> Source {
         let ranges = if ranges.is_empty() { SourceRanges::None } else { SourceRanges::Own(ranges) };
-        Source::new(Content::Copied { slots, at: 0 }, ranges)
+        Source::new(Content::Copied { copied: Arc::new(copied), at: 0 }, ranges)
     }
     pub(super) fn memory(table: Arc<Memtable>) -> Source {
         let ranges =
@@ -88,12 +104,8 @@ impl Source {
     }
     fn seek(&mut self, loader: &mut Loader<'_>, start: Start<'_>) -> Result<(), Error> {
         match (&mut self.content, start) {
-            (Content::Copied { slots, at }, Start::From(key)) => {
-                *at = slots.partition_point(|slot| slot.key() < key)
-            }
-            (Content::Copied { slots, at }, Start::Before(key)) => {
-                *at = slots.partition_point(|slot| slot.key() >= key);
-            }
+            (Content::Copied { copied, at }, Start::From(key)) => *at = copied.seek(|other| other < key),
+            (Content::Copied { copied, at }, Start::Before(key)) => *at = copied.seek(|other| other >= key),
             (Content::Memory { table, position }, Start::From(key)) => *position = table.seek(key),
             (Content::Memory { table, position }, Start::Before(key)) => *position = table.seek_before(key),
             (Content::Run { run, at, cursor }, Start::From(key)) => {
@@ -155,49 +167,55 @@ impl Source {
         Ok(())
     }
     /// Takes the current key over.
+    #[inline]
     fn settle(&mut self) {
-        let slot = match &mut self.content {
-            Content::Copied { slots, at } => slots.get(*at),
-            Content::Memory { table, position } => table.slot(*position),
-            Content::Run { cursor, .. } => {
-                self.is_done = cursor.is_none();
-                if let Some(cursor) = cursor {
-                    cursor.read_key(&mut self.key);
-                    self.prefix = key_prefix(&self.key);
-                }
-                return;
-            }
-        };
-        self.is_done = slot.is_none();
-        if let Some(slot) = slot {
-            self.key.clear();
-            self.key.extend_from_slice(slot.key());
-            self.prefix = key_prefix(&self.key);
+        if let Content::Run { cursor: Some(cursor), .. } = &mut self.content {
+            cursor.read_key(&mut self.key);
         }
+        let prefix = self.key().map(key_prefix);
+        (self.prefix, self.is_done) = (prefix.unwrap_or(0), prefix.is_none());
     }
-    fn slot(&self) -> Option<&Slot> {
+
+    /// `None` at its end.
+    #[inline]
+    fn key(&self) -> Option<&[u8]> {
         match &self.content {
-            Content::Copied { slots, at } => slots.get(*at),
-            Content::Memory { table, position } => table.slot(*position),
-            Content::Run { .. } => None,
+            Content::Copied { copied, at } => copied.records.key(*at),
+            Content::Memory { table, position } => table.key(*position),
+            Content::Run { cursor, .. } => cursor.as_ref().map(|_| &self.key[..]),
         }
     }
+
+    /// Compares the current keys of two sources that are not done.
+    #[inline]
+    fn compare(&self, other: &Source) -> Ordering {
+        let by_keys = || compare(self.key().unwrap_or_default(), other.key().unwrap_or_default());
+        self.prefix.cmp(&other.prefix).then_with(by_keys)
+    }
+
+    #[inline]
     fn kind(&self) -> Kind {
         match &self.content {
+            Content::Copied { copied, at } if copied.tombstones.binary_search(at).is_ok() => Kind::Deleted,
+            // Only compactions tell dead records from live ones, and they merge tables.
+            Content::Copied { .. } => Kind::Live,
+            Content::Memory { table, position } => table.slot(*position).map_or(Kind::Deleted, |it| it.kind),
             Content::Run { cursor, .. } => cursor.as_ref().map_or(Kind::Deleted, TableCursor::kind),
-            _ => self.slot().map_or(Kind::Deleted, |slot| slot.kind),
         }
     }
     fn value(&self) -> Bytes {
         match &self.content {
+            Content::Copied { copied, at } => copied.records.value(*at),
+            Content::Memory { table, position } => table.slot(*position).map_or_else(Bytes::new, Slot::value),
             Content::Run { cursor, .. } => cursor.as_ref().map_or_else(Bytes::new, TableCursor::value),
-            _ => self.slot().map_or_else(Bytes::new, Slot::value),
         }
     }
+    #[inline]
     fn value_slice(&self) -> &[u8] {
         match &self.content {
+            Content::Copied { copied, at } => copied.records.get(*at).map_or(&[], |(_, value)| value),
+            Content::Memory { table, position } => table.slot(*position).map_or(&[], Slot::value_slice),
             Content::Run { cursor, .. } => cursor.as_ref().map_or(&[], TableCursor::value_slice),
-            _ => self.slot().map_or(&[], Slot::value_slice),
         }
     }
 }
@@ -249,10 +267,16 @@ impl Merge {
         merge.find(loader)?;
         Ok(merge)
     }
+
+    /// Stops looking at the sources whose records all lie beyond the end of a scan.
+    pub(super) fn end_before(&mut self, is_outside: impl Fn(&[u8]) -> bool) {
+        self.sources.iter_mut().for_each(|source| source.is_done = source.key().is_none_or(&is_outside));
+    }
+
     /// The current record's key; `None` at the end.
     #[inline]
     pub(super) fn key(&self) -> Option<&[u8]> {
-        self.current.map(|at| &self.sources[at].key[..])
+        self.sources[self.current?].key()
     }
     /// To be called before the value is looked at: a large one is read only then.
     pub(super) fn load(&mut self, loader: &mut Loader<'_>) -> Result<(), Error> {
@@ -285,7 +309,7 @@ impl Merge {
         let (head, tail) = self.sources.split_at_mut(at + 1);
         let current = &mut head[at];
         for other in tail {
-            if !other.is_done && other.prefix == current.prefix && compare(&other.key, &current.key).is_eq() {
+            if !other.is_done && other.compare(current).is_eq() {
                 other.step(loader, self.is_reverse)?;
                 self.looked_at += 1;
             }
@@ -302,8 +326,7 @@ impl Merge {
                     continue;
                 }
                 let is_better = best.is_none_or(|best| {
-                    let best = &self.sources[best];
-                    let order = source.prefix.cmp(&best.prefix).then_with(|| compare(&source.key, &best.key));
+                    let order = source.compare(&self.sources[best]);
                     if self.is_reverse { order.is_gt() } else { order.is_lt() }
                 });
                 if is_better {
@@ -313,7 +336,7 @@ impl Merge {
             self.current = best;
             let Some(at) = best else { return Ok(()) };
             let (newer, rest) = self.sources.split_at_mut(at);
-            let key = &rest[0].key;
+            let key = rest[0].key().unwrap_or_default();
             let Some((from, to)) = newer.iter().find_map(|newer| newer.removing(key)) else { return Ok(()) };
             // Past the whole range at once: a dropped partition costs a seek, not a walk.
             let start = if self.is_reverse { Start::Before(&from) } else { Start::From(&to) };

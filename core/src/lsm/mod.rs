@@ -55,6 +55,7 @@ mod version;
 
 mod cache;
 mod merge;
+mod range_cache;
 mod read;
 mod scan;
 
@@ -74,6 +75,7 @@ pub use error::Error;
 pub use event::{Event, ReadStep};
 pub use job::{Job, JobDone, JobKind};
 pub use log::{LogDone, LogPicture, LogSync, LogSyncDone, LogWrite, Ticket};
+pub(crate) use memtable::OrderedRanges;
 pub use options::Options;
 pub use picture::{Picture, ReadAnswer, ReadPlace, TablePicture};
 pub(crate) use pressure::Pressure;
@@ -81,4 +83,5 @@ pub use read::{Lookup, ReadDone, TableRead};
 pub use recover::Recovery;
 pub(crate) use reserve::resume_bytes;
 pub use reserve::{DiskState, Purpose, reserve_bytes};
+pub(crate) use scan::RangePage;
 pub use scan::{Scan, ScanPage, ScanRange};

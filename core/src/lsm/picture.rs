@@ -127,8 +127,8 @@ impl Db {
     ) -> Result<Option<Bytes>, super::Error> {
         let frozen: Vec<&Memtable> = self.frozen_tables().collect();
         for memtable in core::iter::once(self.active()).chain(frozen.into_iter().rev()) {
-            if let Some(slot) = memtable.peek(key) {
-                return Ok((slot.kind != Kind::Deleted).then(|| slot.value()));
+            if let Some(record) = memtable.peek(key) {
+                return Ok((record.kind != Kind::Deleted).then(|| record.kept_value()));
             }
             if memtable.ranges.covers(key) {
                 return Ok(None);

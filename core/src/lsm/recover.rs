@@ -18,7 +18,7 @@ use super::{
     frame::SegmentBytes,
     log::{FIRST_SEGMENT_BYTES_MAX, log_file},
     manifest::{self, CURRENT, InstallError, NUMBER_MAX, Place, State, manifest_file},
-    memtable::{Frozen, Memtable},
+    memtable::{Frozen, Memtable, OrderedRanges},
     read::look_up,
     record::Record,
     rewrite::{self, Kept, Segment},
@@ -63,7 +63,11 @@ pub(super) fn format(storage: &dyn Storage) -> Result<Option<Format>, Error> {
     Ok(manifest::read_current(storage)?.map(|(format, _)| format))
 }
 
-pub(super) fn recover(storage: &mut dyn Storage, options: &Options) -> Result<(Recovered, Recovery), Error> {
+pub(super) fn recover(
+    storage: &mut dyn Storage,
+    options: &Options,
+    ordered: OrderedRanges,
+) -> Result<(Recovered, Recovery), Error> {
     let mut files: VecSet<FileId> = storage.list()?.into_iter().collect();
     // No engine gave a file such a number.
     files.retain(|file| file.number <= NUMBER_MAX);
@@ -113,7 +117,7 @@ pub(super) fn recover(storage: &mut dyn Storage, options: &Options) -> Result<(R
         return Err(Error::Corruption { file, offset: 0, what });
     }
     let format = current.map_or(Format::LATEST, |(format, _)| format);
-    let mut replay = Replay::new(options, &state, format);
+    let mut replay = Replay::new(options, ordered, &state, format);
     let logs = files.iter().filter(|file| file.kind == FileKind::Log).map(|file| file.number);
     for number in logs.clone().filter(|number| *number >= state.log_first) {
         replay.segment(storage, number, &manifest::read_file(storage, log_file(number))?)?;
@@ -279,6 +283,7 @@ fn install(storage: &mut dyn Storage, state: &mut State) -> Result<Place, Error>
 /// Reads segments in order and puts what is not in tables into memtables.
 struct Replay<'a> {
     options: &'a Options,
+    ordered: OrderedRanges,
     state: &'a State,
     /// Of the folder, and so of all segments that it needs.
     format: Format,
@@ -297,12 +302,13 @@ struct Replay<'a> {
 }
 
 impl<'a> Replay<'a> {
-    fn new(options: &'a Options, state: &'a State, format: Format) -> Replay<'a> {
+    fn new(options: &'a Options, ordered: OrderedRanges, state: &'a State, format: Format) -> Replay<'a> {
         Replay {
             options,
+            ordered,
             state,
             format,
-            active: Memtable::new(options.memtable_bytes, options.hash_seed),
+            active: Memtable::new(options.memtable_bytes, options.hash_seed, ordered),
             frozen: Vec::new(),
             segments: Vec::new(),
             kept: alloc::vec![Vec::new()],
@@ -393,8 +399,8 @@ impl<'a> Replay<'a> {
     /// The value of a key that is there after the batches so far.
     fn value_of(&self, storage: &dyn Storage, key: &[u8]) -> Result<Option<Bytes>, Error> {
         for memtable in [&self.active].into_iter().chain(self.frozen.iter().rev().map(|it| &*it.table)) {
-            if let Some(slot) = memtable.peek(key) {
-                return Ok(Some(slot.value()));
+            if let Some(record) = memtable.peek(key) {
+                return Ok(Some(record.kept_value()));
             }
         }
         let mut loader = Loader { storage, cache: Cache::None, space: self.options.cache_space };
@@ -423,7 +429,9 @@ impl<'a> Replay<'a> {
             if ticket > self.last {
                 let whole = Batch::resolved(batch, |key| self.value_of(storage, key))?;
                 let changes = whole.as_ref().map_or(batch, Batch::as_bytes);
-                self.active.apply_logged(changes, batch.len()).map_err(corrupt)?;
+                // No filter is in memory yet.
+                let may_be_older = &|key: &[u8]| !self.frozen.is_empty() || self.state.version.may_know(key);
+                self.active.apply_logged(changes, batch.len(), may_be_older).map_err(corrupt)?;
                 self.last = ticket;
                 if self.active.annotations.are_many() {
                     self.active.store_annotations(ticket);
@@ -433,7 +441,7 @@ impl<'a> Replay<'a> {
         reader.finish().map_err(corrupt)?;
         if self.active.bytes() >= u64::from(self.options.memtable_bytes) {
             self.active.store_annotations(self.last);
-            let mut next = Memtable::new(self.options.memtable_bytes, self.options.hash_seed);
+            let mut next = Memtable::new(self.options.memtable_bytes, self.options.hash_seed, self.ordered);
             next.annotations = core::mem::take(&mut self.active.annotations);
             let full = core::mem::replace(&mut self.active, next);
             self.frozen.push(Frozen { table: Arc::new(full), last: self.last });

@@ -1,6 +1,7 @@
 //! Tests of whole engines on memory disks. `Rig` is their driver.
 
 mod bulk;
+mod churn;
 mod close;
 mod crash;
 mod decode;
@@ -24,6 +25,10 @@ use crate::base::Random;
 use crate::storage::{MemoryDisk, Storage};
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::cell::RefCell;
+
+/// Some of the keys that the tests use.
+const ORDERED: OrderedRanges = OrderedRanges(|from, to| from >= &b"5"[..] && to < &b"user/00000100"[..]);
 
 /// An engine, its disk, and what it should hold.
 #[derive(Debug, Clone)]
@@ -36,7 +41,7 @@ pub(super) struct Rig<S> {
 impl<S: Storage> Rig<S> {
     pub(super) fn open(mut disk: S, options: &Options) -> Result<(Rig<S>, Recovery), (Error, S)> {
         let mut cache = BlockCache::lending(64 << 10);
-        match Db::open(&mut disk, &mut cache, options.clone()) {
+        match Db::open_ordering(&mut disk, &mut cache, options.clone(), ORDERED) {
             Ok((db, recovery)) => Ok((Rig { disk, cache, db }, recovery)),
             Err(error) => Err((error, disk)),
         }
@@ -86,6 +91,23 @@ impl<S: Storage> Rig<S> {
             match range.after(&page) {
                 Some(rest) => range = rest,
                 None => return Ok(all),
+            }
+        }
+    }
+
+    /// The same with lent pages, which the engine may cache. Also returns how many of them took a scan.
+    pub(super) fn lend(&mut self, mut range: ScanRange) -> Result<(Vec<(Bytes, Bytes)>, usize), Error> {
+        let (mut all, mut scan_count) = (Vec::new(), 0);
+        loop {
+            let page = self.db.lend_range(range.clone()).or_else(|scan| {
+                scan_count += 1;
+                scan.run_lending(&self.disk, &RefCell::new(&mut self.cache))
+            })?;
+            self.db.remember_range(&page);
+            all.extend(page.records.entries());
+            match page.end {
+                Some(end) => *range.ends_mut().0 = end,
+                None => return Ok((all, scan_count)),
             }
         }
     }

@@ -44,6 +44,17 @@ impl Run {
     }
 }
 
+/// Returns the place of the first of these runs that has to be read for `key`, by the filters that are in
+/// memory.
+#[inline]
+pub(super) fn first_to_read<'a>(mut runs: impl Iterator<Item = &'a Arc<Run>>, key: &[u8]) -> Option<usize> {
+    let hash = key_hash(key);
+    let may_know = |table: &Arc<Table>| {
+        table.kept_filter(key).is_none_or(|bits| filter::may_hold(bits, hash)) || table.ranges.covers(key)
+    };
+    runs.position(|run| run.table_of(key).is_some_and(may_know))
+}
+
 /// See the module.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Version {
@@ -80,11 +91,7 @@ impl Version {
     }
     /// The place among all runs of the first one that has to be read for `key`, by the filters that are in memory.
     pub(super) fn first_to_read(&self, key: &[u8]) -> Option<usize> {
-        let hash = key_hash(key);
-        let may_know = |table: &Arc<Table>| {
-            table.kept_filter(key).is_none_or(|bits| filter::may_hold(bits, hash)) || table.ranges.covers(key)
-        };
-        self.runs().position(|run| run.table_of(key).is_some_and(may_know))
+        first_to_read(self.runs(), key)
     }
     /// Loads what [`Version::first_to_read`] needs for a few keys, so that the misses of the processor's caches overlap.
     pub(super) fn touch_filters(&self, keys: &[&[u8]]) -> u8 {
@@ -148,8 +155,10 @@ impl Version {
         let (mut newer, mut bytes) = (Vec::<&Ranges>::new(), 0);
         for run in self.runs() {
             for table in &run.tables {
-                let reaching =
-                    newer.iter().map(|ranges| ranges.count_in(&table.from, &table.to)).sum::<usize>();
+                let reaching = newer
+                    .iter()
+                    .map(|ranges| ranges.overlapping(&table.from, &table.to).len())
+                    .sum::<usize>();
                 // One that ends or begins in a table takes half of it on average.
                 bytes += table.file_bytes * reaching.min(2) as u64 / 2;
             }

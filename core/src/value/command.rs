@@ -45,6 +45,8 @@ pub struct Script {
     pub text: Bytes,
     /// For the interpreter: for whom, and with which arguments.
     pub words: Vec<Bytes>,
+    /// It is refused any write, so it runs without a step. It is encoded with its text. Since protocol 6.
+    pub only_reads: bool,
 }
 
 /// Runs scripts. The driver of a shard lends it.
@@ -94,13 +96,20 @@ impl Command {
             + match self {
                 Command::Call(call) => call.message_bytes(),
                 Command::Packed(packed) => (packed.key.len() + packed.bytes.len()) as u64,
-                Command::Script(script) => script.name.len() as u64 + of(&script.keys) + of(&script.words),
+                Command::Script(script) => {
+                    let text_bytes = if script.only_reads { script.text.len() } else { 0 };
+                    (script.name.len() + text_bytes) as u64 + of(&script.keys) + of(&script.words)
+                }
             }
     }
-    /// Whether it may change anything. A script always counts as that.
+    /// Whether it may change anything.
     #[inline]
     pub fn may_write(&self) -> bool {
-        self.call().is_none_or(|call| call.effect != Effect::Reads)
+        match self {
+            Command::Call(call) => call.effect != Effect::Reads,
+            Command::Script(script) => !script.only_reads,
+            Command::Packed(_) => true,
+        }
     }
     /// Carries it out, unless it is [packed](Packed). Without an interpreter a script stops as if a record were not in memory.
     #[inline]
@@ -130,8 +139,11 @@ impl Command {
                 w.bytes(&packed.bytes);
             }
             Command::Script(script) => {
-                w.u8(1);
+                w.u8(if script.only_reads { 3 } else { 1 });
                 w.bytes(&script.name);
+                if script.only_reads {
+                    w.bytes(&script.text);
+                }
                 [&script.keys, &script.words].into_iter().for_each(|words| encode_words(w, words));
             }
         }
@@ -140,9 +152,11 @@ impl Command {
     pub fn decode(r: &mut Reader<'_>) -> Result<Command, DecodeError> {
         match r.u8()? {
             0 => Call::decode(r).map(Command::from),
-            1 => {
-                let (name, keys, words) = (r.owned()?, decode_words(r)?, decode_words(r)?);
-                Ok(Command::Script(Box::new(Script { keys, name, text: Bytes::new(), words })))
+            tag @ (1 | 3) => {
+                let (name, only_reads) = (r.owned()?, tag == 3);
+                let text = if only_reads { r.owned()? } else { Bytes::new() };
+                let (keys, words) = (decode_words(r)?, decode_words(r)?);
+                Ok(Command::Script(Box::new(Script { keys, name, text, words, only_reads })))
             }
             2 => Ok(Command::Packed(Box::new(Packed { key: r.owned()?, bytes: r.owned()? }))),
             _ => Err(r.error("a call or a script")),

@@ -18,10 +18,8 @@ use super::layout::{
     FieldEnds, Held, Indexed, Kind, Totals, Version, element_record, end_record, gone_at_ms, hash_of,
     key_record,
 };
-use super::{
-    ANSWER_BYTES_MAX, Budget, Entries, Expiry, Gaps, Meter, Position, STEP_BYTES_MAX, Span, WriteSet,
-};
-use crate::base::{BTreeMap, KeyspaceId, PartitionId, Random, Sabotage};
+use super::{ANSWER_BYTES_MAX, Budget, Expiry, Gaps, Meter, Position, STEP_BYTES_MAX, Span, WriteSet};
+use crate::base::{BTreeMap, KeyspaceId, PageWriter, PartitionId, Random, RecordPage, Sabotage};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use core::ops::Bound::{Excluded, Included};
@@ -37,8 +35,9 @@ const RECORD_UNITS: u64 = 5;
 const ELEMENT_UNITS: u64 = 1;
 /// So many copied bytes cost one unit.
 pub(super) const BYTES_IN_UNIT: usize = 1 << 10;
-/// A new end rewrites its key's record. For a longer value that needs room on the disk, as a new value does.
-const REWRITTEN_BYTES_MAX: usize = 16 << 10;
+/// A new end rewrites its key's record. A longer string is split into chunks then, and needs room on the disk as a new
+/// value does.
+pub(super) const REWRITTEN_BYTES_MAX: usize = 16 << 10;
 
 /// The stored records of a partition.
 pub trait Records {
@@ -46,9 +45,9 @@ pub trait Records {
     fn get(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop>;
     /// About `limit` records from one end of a span that is not empty. It takes what it has read off the span. There may be no records
     /// although some of the span is left.
-    fn scan(&mut self, span: &mut Span, _reverse: bool, _limit: u32) -> Result<Entries, Stop> {
+    fn scan(&mut self, span: &mut Span, _reverse: bool, _limit: u32) -> Result<RecordPage, Stop> {
         *span = Span::default();
-        Ok(Vec::new())
+        Ok(RecordPage::default())
     }
     /// Whether a key of this hash may have been deleted after that step.
     fn may_be_deleted(&mut self, _hash: u32, _since: Position) -> Result<bool, Stop> {
@@ -66,17 +65,17 @@ impl Records for &BTreeMap<Bytes, Bytes> {
     fn get(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop> {
         Ok(BTreeMap::get(self, record_key).cloned())
     }
-    fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
+    fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<RecordPage, Stop> {
         let mut all = self.range::<[u8], _>((Included(&span.from[..]), Excluded(&span.to[..])));
-        let mut next = || {
-            if reverse { all.next_back() } else { all.next() }
-                .map(|(key, record)| (key.clone(), record.clone()))
-        };
-        let entries = core::iter::from_fn(&mut next).take(limit as usize).collect();
+        let (mut next, mut page) =
+            (|| if reverse { all.next_back() } else { all.next() }, PageWriter::new(0));
+        for (key, record) in core::iter::from_fn(&mut next).take(limit as usize) {
+            page.push(key, record, || record.clone());
+        }
         let end =
-            next().map_or_else(|| span.ends(reverse).1.clone(), |(key, _)| Span::bound_before(&key, reverse));
+            next().map_or_else(|| span.ends(reverse).1.clone(), |(key, _)| Span::bound_before(key, reverse));
         span.take_until(end, reverse);
-        Ok(entries)
+        Ok(page.finish())
     }
 }
 
@@ -300,6 +299,8 @@ pub struct Draft<'a> {
     pub allows_protocol_6: bool,
     /// Whether it runs outside a step.
     pub only_reads: bool,
+    /// Set by [`super::Transaction::try_out`].
+    pub(super) is_trial: bool,
     /// The named bug that is on.
     pub sabotage: Sabotage,
 }
@@ -337,6 +338,7 @@ impl<'a> Draft<'a> {
             flushing: None,
             allows_protocol_6: false,
             only_reads: false,
+            is_trial: false,
             sabotage: Sabotage::NONE,
         }
     }
@@ -582,6 +584,14 @@ impl<'a> Draft<'a> {
     pub(super) fn random(&mut self) -> &mut Random {
         self.random.get_or_insert_with(|| Random::new(self.seed))
     }
+
+    /// Begins the next transaction's own stream of chance, so that it does not depend on how far earlier ones
+    /// have come.
+    #[inline]
+    pub(super) fn reseed(&mut self) {
+        (self.random, self.seed) = (None, self.seed.wrapping_add(0x9e37_79b9_7f4a_7c15));
+    }
+
     /// See [`Records::ask_for_index`].
     pub(super) fn ask_for_index(&mut self, entry: &Entry<'_>) {
         self.records.ask_for_index(entry.key);
@@ -618,7 +628,7 @@ impl<'a> Draft<'a> {
     /// If it is stopped it has changed nothing. Sweeps and evictions rely on that: they keep their changes.
     fn drop_elements(&mut self, Elements { id, count, bytes }: Elements) -> Result<(), Stop> {
         let all = Span { from: element_record(id, &[]), to: element_record(id.saturating_add(1), &[]) };
-        let (mut rest, mut left, mut found) = (all.clone(), count, Entries::new());
+        let (mut rest, mut left, mut found) = (all.clone(), count, Vec::new());
         // A clean-up may delete a hundred thousand collections of a few elements, and as many ranges would slow the engine.
         let step_bytes_max = if count <= FEW_COUNT { self.step_bytes_max / 2 } else { ONE_BY_ONE_BYTES_MAX };
         if count > REMOVED_ONE_BY_ONE || bytes > ONE_BY_ONE_BYTES_MAX || self.latest.bytes > step_bytes_max {
@@ -626,65 +636,54 @@ impl<'a> Draft<'a> {
             return Ok(());
         }
         while left > 0 && !rest.is_empty() {
-            let entries = match self.scan(&mut rest, false, left as u32) {
+            let page = match self.scan(&mut rest, false, left as u32) {
                 // What is damaged can still be deleted.
                 Err(Stop::Unreadable) => {
                     self.remove_elements(all, bytes);
                     return Ok(());
                 }
-                entries => entries?,
+                page => page?,
             };
-            left = left.saturating_sub(entries.len() as u64);
-            found.extend(entries);
+            left = left.saturating_sub(page.len() as u64);
+            found.extend(page.iter().map(|(record_key, _)| Bytes::copy_from_slice(record_key)));
         }
-        found.into_iter().for_each(|(record_key, _)| self.latest.insert(record_key, None));
+        found.into_iter().for_each(|record_key| self.latest.insert(record_key, None));
         self.latest.freed_bytes += bytes;
         Ok(())
     }
+
     /// [`Records::scan`] with the changes.
-    pub(super) fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
+    pub(super) fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<RecordPage, Stop> {
+        let page = match self.latest.is_empty() && self.earlier.iter().all(WriteSet::is_empty) {
+            true => self.records.scan(span, reverse, limit)?,
+            false => self.scan_with_changes(span, reverse, limit)?,
+        };
+        let units = ELEMENT_UNITS * page.len() as u64 + (page.byte_count() / BYTES_IN_UNIT) as u64;
+        let units = RECORD_UNITS + units + self.records.take_units();
+        self.charge(units).map(|()| page)
+    }
+
+    fn scan_with_changes(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<RecordPage, Stop> {
         let Draft { gaps, records, earlier, latest, .. } = self;
+        let Some(mut read) = gaps.next_part(span, reverse) else { return Ok(RecordPage::default()) };
+        let (sets, mut rest) = (earlier.iter().chain([&*latest]), read.clone());
+        let mut page = match sets.clone().any(|set| super::is_flush(&set.removed)) {
+            true => NoRecords.scan(&mut rest, reverse, limit)?,
+            // The record that was popped last is often still in front.
+            false => records.scan(&mut rest, reverse, limit.saturating_add(1))?,
+        };
+        read.end_at(read.reached(&rest, reverse), reverse);
+        let mut is_changed = false;
+        for set in sets {
+            if let Some(changed) = set.apply_to(&page, &mut read, reverse, limit) {
+                (page, is_changed) = (changed, true);
+            }
+        }
+        span.take_until(read.ends(reverse).1.clone(), reverse);
         // The write of a key closes no gap, so none is kept among keys.
-        let gaps = if super::key_in(&span.from).is_none() { gaps } else { &mut Gaps::default() };
-        let sets = || earlier.iter().chain([&*latest]);
-        let entries = gaps.scan(span, reverse, &mut |span| {
-            // A page ends where it has too many changes.
-            let mut near = span.clone();
-            for set in sets() {
-                let mut changes = set.within(&near);
-                let beyond =
-                    if reverse { changes.nth_back(limit as usize) } else { changes.nth(limit as usize) };
-                let bound = beyond.map(|(record_key, _)| Span::bound_before(record_key, reverse));
-                drop(changes);
-                near = bound.map_or(near.clone(), |bound| near.take_until(bound, reverse));
-            }
-            let mut rest = near.clone();
-            let entries = match sets().any(|set| super::is_flush(&set.removed)) {
-                true => NoRecords.scan(&mut rest, reverse, limit)?,
-                false => records.scan(&mut rest, reverse, limit)?,
-            };
-            let read = span.take_until(near.reached(&rest, reverse), reverse);
-            if sets().all(|set| !set.removes_in(&read) && set.within(&read).next().is_none()) {
-                return Ok(entries);
-            }
-            let mut merged: BTreeMap<Bytes, Option<Bytes>> =
-                entries.into_iter().map(|(key, record)| (key, Some(record))).collect();
-            for set in sets() {
-                merged.retain(|record_key, _| !set.removes(record_key));
-                merged.extend(
-                    set.within(&read).map(|(record_key, record)| (record_key.clone(), record.clone())),
-                );
-            }
-            let mut entries: Entries =
-                merged.into_iter().filter_map(|(key, record)| Some((key, record?))).collect();
-            if reverse {
-                entries.reverse();
-            }
-            Ok(entries)
-        })?;
-        let units = self.records.take_units();
-        let bytes: usize = entries.iter().map(|(record_key, record)| record_key.len() + record.len()).sum();
-        let units = units + ELEMENT_UNITS * entries.len() as u64 + (bytes / BYTES_IN_UNIT) as u64;
-        self.charge(RECORD_UNITS + units).map(|()| entries)
+        if is_changed && super::key_in(&read.from).is_none() {
+            gaps.on_read(read, reverse, page.key(0));
+        }
+        Ok(page)
     }
 }

@@ -23,7 +23,7 @@ pub use budget::{Budget, Meter};
 pub use change::{Change, EventClasses};
 pub use command::{Command, Interpreter, Packed, Script};
 pub use commands::{
-    Available, Begin, CHUNK_BYTES, Call, Definition, Effect, End, Item, KeySpec, KvOptions, OVERSIZED,
+    Available, Begin, CHUNK_BYTES, Call, Definition, Effect, End, Item, KeySpec, KvOptions, News, OVERSIZED,
     Response, Shape, Split, Waiting, cursor_of, expiry_in, groups_cursor, hash_at, integer, is_group_row,
     is_oversized, place_of, version_text, without_zeros,
 };
@@ -37,12 +37,13 @@ pub use layout::{
     KEY_MARK, Kind, Totals, Version, element_in, element_record, end_record, field_end_record, hash_of,
     key_head, key_in, key_record,
 };
-pub use span::{Entries, Gaps, Span, after, is_flush};
+pub use span::{Entries, Span, after, is_flush};
 pub use transaction::{Answers, Transaction, Verdict};
 pub use watch::{Position, Watch};
 pub use write_set::WriteSet;
 
-use draft::{BYTES_IN_UNIT, Elements, Entry, REMOVED_ONE_BY_ONE, Written};
+use draft::{BYTES_IN_UNIT, Elements, Entry, REMOVED_ONE_BY_ONE, REWRITTEN_BYTES_MAX, Written};
+use span::Gaps;
 use write_set::CHANGE_BYTES;
 
 /// The first byte of the register of a strong key, as format 1 has them: that of a cell of format 1.

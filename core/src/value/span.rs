@@ -1,9 +1,9 @@
 //! Ranges of record keys, and a cache of the ranges that are known to be empty.
 //!
-//! A scan of the engine walks over deleted records until a compaction has removed them. A queue deletes at the very place where it
-//! scans next, so each pop would walk over all earlier ones. [`Gaps`] lets a scan skip what an earlier one has found empty.
+//! A scan of a draft walks over the records that the draft has deleted. A queue deletes at the very place where it
+//! scans next, so each pop of a step would walk over all earlier ones. [`Gaps`] lets a scan skip what an earlier one has found empty.
 
-use super::{BEHIND_FIELD_ENDS, BEHIND_KEYS, Stop, key_head};
+use super::{BEHIND_FIELD_ENDS, BEHIND_KEYS, key_head};
 use crate::base::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -12,7 +12,7 @@ use core::ops::Bound::{Excluded, Included, Unbounded};
 /// With more gaps all are forgotten.
 const GAP_COUNT_MAX: usize = 4_096;
 
-/// Records with their keys, in the order of a scan.
+/// Names or keys with their values.
 pub type Entries = Vec<(Bytes, Bytes)>;
 
 /// The keys from one on, up to another one.
@@ -74,6 +74,12 @@ impl Span {
             false => Span { from: core::mem::replace(&mut self.from, bound.clone()), to: bound },
         }
     }
+
+    /// Drops what a scan meets behind a bound that lies within it.
+    pub(super) fn end_at(&mut self, bound: Bytes, reverse: bool) {
+        *if reverse { &mut self.from } else { &mut self.to } = bound;
+    }
+
     /// Where a scan goes on that was given `self` and has left `rest`.
     pub fn reached(&self, rest: &Span, reverse: bool) -> Bytes {
         if rest.is_empty() { self.ends(reverse).1.clone() } else { rest.ends(reverse).0.clone() }
@@ -82,7 +88,7 @@ impl Span {
 
 /// Spans without records: their ends by their beginnings, none touching the next. Derived state, which changes only what a scan costs.
 #[derive(Debug, Clone, Default)]
-pub struct Gaps(BTreeMap<Bytes, Bytes>);
+pub(super) struct Gaps(BTreeMap<Bytes, Bytes>);
 
 impl Gaps {
     /// The last gap that begins before a bound.
@@ -100,19 +106,6 @@ impl Gaps {
             Some(Span { from: from.clone(), to: to.clone() })
         })
     }
-    /// Does as [`super::Records::scan`]. `read` does the same for a part without known gaps.
-    pub fn scan(
-        &mut self,
-        span: &mut Span,
-        reverse: bool,
-        read: &mut dyn FnMut(&mut Span) -> Result<Entries, Stop>,
-    ) -> Result<Entries, Stop> {
-        let Some(part) = self.next_part(span, reverse) else { return Ok(Vec::new()) };
-        let mut rest = part.clone();
-        let entries = read(&mut rest)?;
-        self.on_read(span.take_until(part.reached(&rest, reverse), reverse), reverse, &entries);
-        Ok(entries)
-    }
     /// Takes the gaps off the front of a span. Returns what follows up to the next gap, unless nothing is left.
     pub fn next_part(&self, span: &mut Span, reverse: bool) -> Option<Span> {
         while !span.is_empty() {
@@ -125,10 +118,10 @@ impl Gaps {
         }
         None
     }
-    /// A span has had these records.
-    pub fn on_read(&mut self, mut read: Span, reverse: bool, entries: &Entries) {
-        self.add(match entries.first() {
-            Some((key, _)) => read.take_until(Span::bound_before(key, reverse), reverse),
+    /// A span has had this first record, or none.
+    pub fn on_read(&mut self, mut read: Span, reverse: bool, first: Option<&[u8]>) {
+        self.add(match first {
+            Some(key) => read.take_until(Span::bound_before(key, reverse), reverse),
             None => read,
         });
     }
@@ -178,17 +171,20 @@ mod tests {
     impl Engine {
         fn first(&mut self, gaps: &mut Gaps, mut span: Span, reverse: bool, count: usize) -> Vec<Bytes> {
             let mut found = Vec::new();
-            while !span.is_empty() && found.len() < count {
-                let mut read = |span: &mut Span| {
-                    let mut all = self.0.range(span.from.clone()..span.to.clone());
-                    let mut next = || if reverse { all.next_back() } else { all.next() };
-                    let page: Vec<_> = core::iter::from_fn(&mut next).take(3).collect();
-                    let end = span.ends(reverse).1.clone();
-                    span.take_until(next().map_or(end, |(key, _)| Span::bound_before(key, reverse)), reverse);
-                    self.1 += page.len() as u64;
-                    Ok(page.into_iter().filter(|it| *it.1).map(|it| (it.0.clone(), Bytes::new())).collect())
-                };
-                found.extend(gaps.scan(&mut span, reverse, &mut read).unwrap().into_iter().map(|it| it.0));
+            while found.len() < count
+                && let Some(mut read) = gaps.next_part(&mut span, reverse)
+            {
+                let mut all = self.0.range(read.from.clone()..read.to.clone());
+                let mut next = || if reverse { all.next_back() } else { all.next() };
+                let page: Vec<_> = core::iter::from_fn(&mut next).take(3).collect();
+                next()
+                    .into_iter()
+                    .for_each(|(key, _)| read.end_at(Span::bound_before(key, reverse), reverse));
+                self.1 += page.len() as u64;
+                let keys: Vec<Bytes> = page.into_iter().filter(|it| *it.1).map(|it| it.0.clone()).collect();
+                span.take_until(read.ends(reverse).1.clone(), reverse);
+                gaps.on_read(read, reverse, keys.first().map(|key| &key[..]));
+                found.extend(keys);
             }
             found.truncate(count);
             found

@@ -93,10 +93,17 @@ impl Transaction {
     pub fn wants_elements(&self) -> bool {
         self.calls().any(|call| !call.definition.is_basic)
     }
-    /// Whether it may change anything.
+
+    /// Whether it is likely to read records that it does not name.
+    #[inline]
+    pub fn may_scan(&self) -> bool {
+        self.commands.iter().any(|command| command.call().is_none_or(|call| call.may_scan()))
+    }
+
+    /// Whether it may change anything. Only a step can tell a tracking client what its script has read.
     #[inline]
     pub fn may_write(&self) -> bool {
-        self.commands.iter().any(Command::may_write)
+        self.commands.iter().any(Command::may_write) || (self.reader != 0 && self.scripts().next().is_some())
     }
     /// About how many bytes it takes in a message.
     pub fn message_bytes(&self) -> u64 {
@@ -105,11 +112,35 @@ impl Transaction {
     }
     /// Carries it out. Unless it is done, the caller has to take back what it has left in the draft.
     pub fn run(&self, draft: &mut Draft<'_>, interpreter: Option<&mut dyn Interpreter>) -> Verdict {
+        draft.reseed();
         draft.set_client(self.author, self.reader);
         let verdict = self.try_run(draft, interpreter).unwrap_or_else(Verdict::Stopped);
         draft.set_client(0, 0);
         verdict
     }
+
+    /// Runs each command as far as it gets, so that the records show what it would read. A script keeps the
+    /// commands that it has finished, so those that pop one queue each find their own element. The draft is of no
+    /// other use afterwards. It fails when the time is over.
+    pub fn try_out(&self, draft: &mut Draft<'_>, interpreter: &mut dyn Interpreter) -> Result<(), Stop> {
+        draft.reseed();
+        draft.is_trial = true;
+        for command in &self.commands {
+            match command {
+                Command::Call(call) => drop(call.run_as_part(draft)),
+                Command::Script(script) => drop(interpreter.run(script, draft)),
+                Command::Packed(packed) => {
+                    let is_in_time = |call: Call| call.run_as_part(draft) != Err(Stop::TooLong);
+                    packed.calls().map_while(Result::ok).all(is_in_time);
+                }
+            }
+            if draft.take_stop() == Some(Stop::TooLong) {
+                return Err(Stop::TooLong);
+            }
+        }
+        Ok(())
+    }
+
     fn try_run(
         &self,
         draft: &mut Draft<'_>,

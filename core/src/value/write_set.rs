@@ -1,7 +1,7 @@
 //! The changes of records that commands have made: what becomes a step.
 
 use super::{Span, Totals};
-use crate::base::{BTreeMap, Filter, checksum};
+use crate::base::{BTreeMap, Filter, PageWriter, RecordPage, checksum};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use core::ops::Bound::{Excluded, Included};
@@ -88,10 +88,10 @@ impl WriteSet {
         self.removed.get(self.removed.partition_point(|span| span.to <= *record_key))
     }
     #[inline]
-    pub(super) fn removes(&self, record_key: &[u8]) -> bool {
+    fn removes(&self, record_key: &[u8]) -> bool {
         self.removed_from(record_key).is_some_and(|span| span.contains(record_key))
     }
-    pub(super) fn removes_in(&self, span: &Span) -> bool {
+    fn removes_in(&self, span: &Span) -> bool {
         self.removed_from(&span.from).is_some_and(|removed| removed.from < span.to)
     }
     /// What it makes of a record, if it changes that.
@@ -102,9 +102,53 @@ impl WriteSet {
         change.cloned().or_else(|| self.removes(record_key).then_some(None))
     }
     /// Its changes of single records in a span that is not reversed.
-    pub(super) fn within(&self, span: &Span) -> impl DoubleEndedIterator<Item = (&Bytes, &Option<Bytes>)> {
+    fn within(&self, span: &Span) -> impl DoubleEndedIterator<Item = (&Bytes, &Option<Bytes>)> + use<'_> {
         self.changes.range::<[u8], _>((Included(&span.from[..]), Excluded(&span.to[..])))
     }
+
+    /// Whether it changes no record.
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        self.changes.is_empty() && self.removed.is_empty()
+    }
+
+    /// Returns the page of all records in `span` with its changes, if it has any there. With more than about
+    /// `limit` of those it ends the page and the span early.
+    pub(super) fn apply_to(
+        &self,
+        page: &RecordPage,
+        span: &mut Span,
+        reverse: bool,
+        limit: u32,
+    ) -> Option<RecordPage> {
+        let mut within = self.within(span);
+        let mut changes = core::iter::from_fn(|| if reverse { within.next_back() } else { within.next() });
+        let mut change = changes.next();
+        if change.is_none() && !self.removes_in(span) {
+            return None;
+        }
+        let (mut changed, mut index) = (PageWriter::new(page.len() + 1), 0);
+        for count in 0.. {
+            let comes_first =
+                |key: &[u8]| change.is_none_or(|(next, _)| if reverse { key > next } else { key < next });
+            while let Some((key, record)) = page.get(index).filter(|(key, _)| comes_first(key)) {
+                if !self.removes(key) {
+                    changed.push(key, record, || page.value(index));
+                }
+                index += 1;
+            }
+            let Some((key, record)) = change else { break };
+            if count > limit {
+                span.end_at(Span::bound_before(key, reverse), reverse);
+                break;
+            }
+            index += usize::from(page.key(index) == Some(key));
+            record.iter().for_each(|record| changed.push(key, record, || record.clone()));
+            change = changes.next();
+        }
+        Some(changed.finish())
+    }
+
     /// Its changes of single records.
     #[inline]
     pub fn records(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {

@@ -5,8 +5,7 @@ use super::shared::Shared;
 use crate::command::local::ServerInfo;
 use crate::command::{CpuMeter, Lua};
 use kvorum_core::base::{Micros, Now};
-use kvorum_core::data::{Shard, Tables, Tools};
-use kvorum_core::lsm::{Error, ReadDone, Scan, ScanPage, TableRead};
+use kvorum_core::data::{Shard, TableWork, Tables, Tools};
 use kvorum_core::value::Meter;
 use std::cell::Cell;
 use std::time::{Duration, Instant};
@@ -42,20 +41,15 @@ impl InPlace {
     }
 }
 
-impl TimedTables<'_> {
-    fn timed<T>(&mut self, read: impl FnOnce(&mut dyn Tables) -> T) -> T {
-        let (began, result) = (Instant::now(), read(&mut self.0));
-        self.1.set(self.1.get() + began.elapsed().saturating_sub(CACHED_READ_TIME));
-        result
-    }
-}
-
 impl Tables for TimedTables<'_> {
-    fn read(&mut self, read: &TableRead) -> ReadDone {
-        self.timed(|tables| tables.read(read))
+    fn read(&mut self, work: &mut TableWork<'_>) {
+        let began = Instant::now();
+        Tables::read(&mut self.0, work);
+        self.1.set(self.1.get() + began.elapsed().saturating_sub(CACHED_READ_TIME));
     }
-    fn scan(&mut self, scan: &Scan) -> Result<ScanPage, Error> {
-        self.timed(|tables| tables.scan(scan))
+
+    fn try_read(&mut self, work: &mut TableWork<'_>) -> bool {
+        Tables::try_read(&mut self.0, work)
     }
 }
 

@@ -8,7 +8,7 @@ use super::ShardMail;
 use super::scheduling::wake_without_interrupting;
 use super::shared::Shared;
 use crate::disk::{Reach, TableView, Tables};
-use kvorum_core::data::{Input, Priority, WorkDone};
+use kvorum_core::data::{Input, Priority, TableWork, WorkDone};
 use kvorum_core::lsm::{BlockCache, CacheShards, Scan, TableRead};
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -57,13 +57,16 @@ enum Lane {
     Foreground,
 }
 
-/// These reads may wait for the disk. A shard does them only for what a step needs beyond the keys that its requests name.
+/// A shard does these reads only for what a step needs beyond the keys that its requests name.
 impl kvorum_core::data::Tables for &ShardTables {
-    fn read(&mut self, read: &TableRead) -> kvorum_core::lsm::ReadDone {
-        read.run_shared(&self.tables.view(Reach::AllBlocks), *self)
+    fn read(&mut self, work: &mut TableWork<'_>) {
+        work(&self.tables.view(Reach::AllBlocks), *self);
     }
-    fn scan(&mut self, scan: &Scan) -> Result<kvorum_core::lsm::ScanPage, kvorum_core::lsm::Error> {
-        scan.run_shared(&self.tables.view(Reach::AllBlocks), *self)
+
+    fn try_read(&mut self, work: &mut TableWork<'_>) -> bool {
+        let view = self.tables.view(Reach::PageCache);
+        work(&view, *self);
+        view.needed().is_none()
     }
 }
 

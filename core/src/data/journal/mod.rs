@@ -67,8 +67,7 @@ use crate::version::{Hlc, Stamp};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use caller::{Caller, Submission};
-use execute::{Built, Loading, job_in, journal_of};
-use inbox::Pending;
+use execute::{Built, NotBuilt, RunTools, job_in, journal_of};
 use parts::Parts;
 use paxos::{Demand, Paxos, ReplyTo, Turn, check_epoch, check_majority, is_sole_owner, may_lead};
 use reads::Reader;
@@ -402,16 +401,23 @@ impl Journals {
         if self.paxos.begin_import(cx, id) {
             return;
         }
-        let ready = inbox.select_ready(cx, id);
-        if ready.is_empty() && !is_nudged {
-            return;
-        }
-        let (name, work) = (self.paxos.next_name(cx, id), ready.iter().map(Pending::work));
-        match executor.build(cx, (id, name, backlog.is_wanted()), work, upkeep.chores(id), tools) {
-            Some(built) => self.propose(cx, id, built),
-            None => {
-                let job = executor.begin_job(cx, id, name, ready[0].name());
-                self.paxos.await_job(cx, id, job);
+        inbox.waiting_mut(id).iter_mut().for_each(|it| it.try_out(cx, executor, &mut RunTools::of(tools)));
+        // Each round has a request wait for its loads, or lets it wait for the disk in place.
+        loop {
+            let ready = inbox.select_ready(cx, id);
+            if ready.is_empty() && !is_nudged {
+                return;
+            }
+            let (name, work) = (self.paxos.next_name(cx, id), ready.iter().map(|it| (it.work(), it.loads())));
+            match executor.build(cx, (id, name, backlog.is_wanted()), work, upkeep.chores(id), tools) {
+                Ok(built) => return self.propose(cx, id, built),
+                Err(NotBuilt::NeedsTrial) if !ready[0].loads().is_over() => {
+                    inbox.waiting_mut(id)[0].on_missed(cx, executor, &mut RunTools::of(tools))
+                }
+                Err(_) => {
+                    let job = executor.begin_job(cx, id, name, ready[0].name());
+                    return self.paxos.await_job(cx, id, job);
+                }
             }
         }
     }
@@ -564,23 +570,13 @@ impl Journals {
 
 impl Part for Journals {
     fn on_read(&mut self, cx: &mut Context, token: Token, _: &Bytes, _: ReadResult) {
-        let parts = &mut self.parts;
-        match parts.executor.on_read(cx, token) {
-            Loading::Request(id, name) => {
-                if parts.inbox.on_loaded(cx, &mut parts.executor, id, name) {
-                    parts.schedule.run_soon(id);
-                }
-            }
-            Loading::Read(op) => {
-                let outcome = parts.reads.on_loaded(cx, &mut parts.executor, op);
-                parts.after_read(cx, outcome);
-            }
-        }
+        self.parts.on_loaded(cx, token);
     }
 
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
         let parts = &mut self.parts;
         match token.part {
+            PartId::Journal => parts.on_loaded(cx, token),
             PartId::Listing => parts.reads.on_page(cx, &mut parts.responder, token, page),
             PartId::Import => parts.importer.on_page(cx, token, page),
             PartId::Expiry => {

@@ -2,7 +2,7 @@
 
 use super::caller::Submission;
 use super::client::{Batcher, Forwarder};
-use super::execute::{Disk, Executor, Tools, is_turn_over};
+use super::execute::{Executor, Loading, RunTools, Tools, is_turn_over};
 use super::feed::{Backlog, Listener};
 use super::inbox::Inbox;
 use super::migrate::{Importer, Indexer};
@@ -14,6 +14,7 @@ use super::upkeep::Upkeep;
 use super::waiters::Waiters;
 use crate::base::MemberId;
 use crate::data::context::Context;
+use crate::data::pending::Token;
 use crate::data::store::JournalId;
 use crate::message::{Decline, OpId, Step, Summary};
 use crate::value::is_flush;
@@ -79,12 +80,26 @@ impl Parts {
         }
     }
 
+    /// A record or a page that was read ahead is in a cache now.
+    pub fn on_loaded(&mut self, cx: &mut Context, token: Token) {
+        match self.executor.on_read(cx, token) {
+            Loading::Request(id, name) => {
+                if self.inbox.on_loaded(cx, &mut self.executor, id, name) {
+                    self.schedule.run_soon(id);
+                }
+            }
+            Loading::Read(op) => {
+                let outcome = self.reads.on_loaded(cx, &mut self.executor, op);
+                self.after_read(cx, outcome);
+            }
+        }
+    }
+
     /// Runs the reads of a journal whose records are loaded, until the turn is over.
     pub fn run_loaded(&mut self, cx: &mut Context, id: JournalId, tools: &mut Tools<'_>) {
-        let mut disk = Disk::new(tools.tables);
-        while let Some(reader) = self.reads.take_loaded(id) {
-            let (parts, meter) = ((&mut self.executor, &mut self.responder), tools.meter.as_deref_mut());
-            let outcome = self.reads.run(cx, parts, (id, reader), Some(&mut disk), meter);
+        let tools = &mut RunTools::of(tools);
+        while let Some(read) = self.reads.take_loaded(id) {
+            let outcome = self.reads.run(cx, (&mut self.executor, &mut self.responder), read, Some(tools));
             self.after_read(cx, outcome);
             if is_turn_over(&mut tools.meter) && self.reads.has_loaded(id) {
                 return self.schedule.run_soon(id);
@@ -142,8 +157,7 @@ impl StateMachine for Parts {
 
     fn on_readable(&mut self, cx: &mut Context, id: JournalId, readers: Vec<Reader>) {
         for reader in readers {
-            let outcome =
-                self.reads.run(cx, (&mut self.executor, &mut self.responder), (id, reader), None, None);
+            let outcome = self.reads.begin(cx, (&mut self.executor, &mut self.responder), id, reader);
             self.after_read(cx, outcome);
         }
     }

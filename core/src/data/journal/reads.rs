@@ -4,7 +4,7 @@
 //! expired key, or whose first transaction is long, goes into a step.
 
 use super::caller::Submission;
-use super::execute::{Disk, Executor, LOAD_COUNT_MAX, Loading, stop_in};
+use super::execute::{Executor, Loading, Loads, RunTools, stop_in};
 use super::paxos::{self, ReplyTo};
 use super::responder::Responder;
 use crate::data::calls::StepFacts;
@@ -15,7 +15,7 @@ use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::data::store::{ByJournal, HashPage, JournalId, PageRange, PageResult, Paging};
 use crate::data::transport::DiskWait;
 use crate::message::{Decline, JournalMessage as Message, KeyRange, OpId, RefusedWhy};
-use crate::value::{Answers, BEHIND_KEYS, Held, Meter, Stop, Transaction, key_in, key_record};
+use crate::value::{Answers, BEHIND_KEYS, Held, Stop, Transaction, key_in, key_record};
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
 
@@ -40,21 +40,20 @@ pub enum ReadOutcome {
 
 #[derive(Debug, Clone)]
 pub struct Reads {
-    loads: Ops<Load>,
-    /// Readers whose records have been read. They run when the driver lends its tables.
-    loaded: ByJournal<VecDeque<Reader>>,
+    /// Readers that wait for the disk.
+    loads: Ops<Read>,
+    /// Readers that run when the driver lends its tables.
+    loaded: ByJournal<VecDeque<Read>>,
     /// Listings that are being read, with the generation of their journal's records.
     listings: Continuations<(ReplyTo, KeyRange, u64)>,
 }
 
-/// A reader that waits for the disk.
+/// A reader whose read index is applied.
 #[derive(Debug, Clone)]
-struct Load {
+pub struct Read {
     id: JournalId,
     reader: Reader,
-    missing_count: u32,
-    /// How often further records may be read after these.
-    loads_left: u8,
+    loads: Loads,
 }
 
 fn decline(cx: &mut Context, to: ReplyTo, why: RefusedWhy) {
@@ -133,14 +132,35 @@ impl Reads {
         }
     }
 
-    /// Runs a reader on the applied records. Without `disk` it first has those read that are not in memory.
+    /// Takes a reader whose read index is applied. It runs at once, unless it is likely to need the driver's
+    /// tables or its interpreter.
+    pub fn begin(
+        &mut self,
+        cx: &mut Context,
+        parts: (&mut Executor, &mut Responder),
+        id: JournalId,
+        reader: Reader,
+    ) -> ReadOutcome {
+        let read = Read { id, reader, loads: Loads::new(cx) };
+        match read.reader.transactions().iter().any(Transaction::may_scan) {
+            true => self.queue(read),
+            false => self.run(cx, parts, read, None),
+        }
+    }
+
+    fn queue(&mut self, read: Read) -> ReadOutcome {
+        let id = read.id;
+        self.loaded.get_mut(id).push_back(read);
+        ReadOutcome::Loaded(id)
+    }
+
+    /// Runs a reader on the applied records, or has those read that it would wait for.
     pub fn run(
         &mut self,
         cx: &mut Context,
         (executor, responder): (&mut Executor, &mut Responder),
-        (id, mut reader): (JournalId, Reader),
-        disk: Option<&mut Disk<'_>>,
-        meter: Option<&mut (dyn Meter + '_)>,
+        Read { id, mut reader, loads }: Read,
+        mut tools: Option<&mut RunTools<'_>>,
     ) -> ReadOutcome {
         if let Reader::Client(submission) = &mut reader {
             // It has waited for this node's work, which is no silence.
@@ -154,13 +174,16 @@ impl Reads {
             self.begin_listing(cx, to, range);
             return ReadOutcome::Nothing;
         }
-        let has_disk = disk.is_some();
-        let (verdicts, time_ms) = executor.read(cx, id, reader.transactions(), disk, meter);
+        let (verdicts, time_ms) =
+            executor.read(cx, (id, reader.transactions()), &loads, tools.as_deref_mut());
         match (stop_in(&verdicts), reader) {
-            (Some(Stop::NotInMemory), reader) if !has_disk => {
-                return self.load(cx, executor, id, reader, LOAD_COUNT_MAX);
+            (Some(Stop::NotInMemory), reader) if !loads.is_over() => {
+                return self.load(cx, executor, Read { id, reader, loads }, tools);
             }
-            (Some(Stop::NotInMemory | Stop::NeedsStep | Stop::Unreadable | Stop::TooLong), reader) => {
+            (
+                Some(Stop::NotInMemory | Stop::NeedsStep | Stop::NoTime | Stop::Unreadable | Stop::TooLong),
+                reader,
+            ) => {
                 return reader.give_up(cx, id);
             }
             (_, Reader::Client(submission)) => {
@@ -176,55 +199,56 @@ impl Reads {
 
     // --- waiting for the disk ---
 
+    /// Has the records read that a reader names. With `tools` it has stopped for the disk, so if memory has all
+    /// of those, a trial finds the others.
     fn load(
         &mut self,
         cx: &mut Context,
         executor: &mut Executor,
-        id: JournalId,
-        reader: Reader,
-        loads_left: u8,
+        mut read: Read,
+        tools: Option<&mut RunTools<'_>>,
     ) -> ReadOutcome {
-        let (op, transactions) = (cx.op_id(), reader.transactions());
-        if let Reader::Client(submission) = &reader {
+        let (op, Read { id, reader, loads }) = (cx.op_id(), &mut read);
+        executor.load(cx, *id, reader.transactions(), (loads, Loading::Read(op)));
+        if let Some(tools) = tools.filter(|_| !loads.is_loading()) {
+            executor.try_out(cx, (*id, reader.transactions()), (loads, Loading::Read(op)), tools);
+            if !loads.is_loading() {
+                loads.end();
+            }
+        }
+        if !loads.is_loading() {
+            return self.queue(read);
+        }
+        if let Reader::Client(submission) = reader {
             cx.arm_deadline(PartId::Journal, op, submission.caller.deadline(cx));
         }
-        let missing_count = executor.load(cx, id, transactions, Loading::Read(op));
-        if missing_count == 0 {
-            self.loaded.get_mut(id).push_back(reader);
-            return ReadOutcome::Loaded(id);
-        }
-        let loads_left =
-            if transactions.iter().any(Transaction::wants_elements) { loads_left - 1 } else { 0 };
-        self.loads.insert(op, Load { id, reader, missing_count, loads_left });
+        self.loads.insert(op, read);
         ReadOutcome::Nothing
     }
 
     /// A record for a reader has been read. The last one may show which elements are needed next.
     pub fn on_loaded(&mut self, cx: &mut Context, executor: &mut Executor, op: OpId) -> ReadOutcome {
-        let Some(load) = self.loads.get_mut(op) else { return ReadOutcome::Nothing };
-        load.missing_count -= 1;
-        if load.missing_count > 0 {
+        if !self.loads.get_mut(op).is_some_and(|read| read.loads.on_loaded()) {
             return ReadOutcome::Nothing;
         }
-        let Load { id, reader, loads_left, .. } = *self.loads.remove(op).expect("the load was just there");
-        if loads_left > 0 {
-            return self.load(cx, executor, id, reader, loads_left);
+        let read = *self.loads.remove(op).expect("the reader was just there");
+        match read.reader.transactions().iter().any(Transaction::wants_elements) {
+            true => self.load(cx, executor, read, None),
+            false => self.queue(read),
         }
-        self.loaded.get_mut(id).push_back(reader);
-        ReadOutcome::Loaded(id)
     }
 
     pub fn has_loaded(&self, id: JournalId) -> bool {
         self.loaded.get(id).is_some_and(|readers| !readers.is_empty())
     }
 
-    pub fn take_loaded(&mut self, id: JournalId) -> Option<Reader> {
+    pub fn take_loaded(&mut self, id: JournalId) -> Option<Read> {
         self.loaded.get_mut(id).pop_front()
     }
 
     /// The time of a client whose read waits for the disk is over, unless the disk makes progress.
     pub fn on_deadline(&mut self, cx: &mut Context, op: OpId) {
-        let Some(Load { id, reader: Reader::Client(Submission { caller, .. }), .. }) = self.loads.get_mut(op)
+        let Some(Read { id, reader: Reader::Client(Submission { caller, .. }), .. }) = self.loads.get_mut(op)
         else {
             return;
         };
@@ -275,7 +299,7 @@ impl Reads {
 
     /// Whether that read of a peer is loaded, and waits for its turn.
     pub fn holds_loaded(&self, from: ReplyTo) -> bool {
-        let mut peers = self.loaded.get(from.id).into_iter().flatten().filter_map(Reader::peer);
+        let mut peers = self.loaded.get(from.id).into_iter().flatten().filter_map(|it| it.reader.peer());
         peers.any(|it| (it.member, it.op) == (from.member, from.op))
     }
 
@@ -283,7 +307,7 @@ impl Reads {
     pub fn held(&self) -> impl Iterator<Item = ReplyTo> {
         self.loads
             .iter()
-            .filter_map(|(_, load)| load.reader.peer())
+            .filter_map(|(_, read)| read.reader.peer())
             .chain(self.listings.iter().map(|it| it.0))
     }
 

@@ -3,6 +3,9 @@
 //!
 //! An owner sees each change when it applies a step. Another node asks the nearest owner to tell it. Because
 //! such a message may get lost, the first waiter of each key also looks once a second.
+//!
+//! A new entry of a stream wakes one waiter of each consumer group, and all that have no group. Nobody knows
+//! how many entries a group lacks, so a consumer that has been served has the next ones look.
 
 use super::paxos::{ReplyTo, electorate, nearest};
 use crate::base::{BTreeMap, BTreeSet, Bug, MemberId, Micros, hash_key};
@@ -13,7 +16,7 @@ use crate::data::timers::Timer;
 use crate::data::timing::{WAITER_POLL_AFTER_WAKE, WAITER_POLL_EVERY, WATCHED_FOR};
 use crate::data::transport::Health;
 use crate::message::JournalMessage as Message;
-use crate::value::{Held, Kind, key_in};
+use crate::value::{Held, Kind, News, key_in};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -23,6 +26,12 @@ const COUNT_MAX: usize = 1 << 20;
 
 /// A journal, the hash of a key, and the type that is waited for.
 type Topic = (JournalId, u64, Kind);
+
+/// The hash of the name of a consumer group.
+type Group = Option<u64>;
+
+/// So many waiters look after one that was served. With two, a burst reaches all idle consumers in a few rounds.
+const PASSED_ON_COUNT: usize = 2;
 
 #[derive(Debug, Clone, Default)]
 pub struct Waiters {
@@ -35,23 +44,39 @@ pub struct Waiters {
     watchers: BTreeMap<Topic, SmallVec<[(MemberId, Micros); 2]>>,
     /// What streams were like when their waiters were last woken. Most changes of a stream with groups are no
     /// news to a waiter.
-    streams: BTreeMap<Topic, [u64; 3]>,
+    streams: BTreeMap<Topic, News>,
 }
 
 #[derive(Debug, Clone)]
 struct Parked {
     client: RequestId,
     topics: SmallVec<[Topic; 1]>,
+    group: Group,
     until: Micros,
 }
 
-/// Those who wait for one key, the longest first. It is never empty.
+/// Those who wait for one key, by group and the longest first. It is never empty.
 #[derive(Debug, Clone, Default)]
 struct Queue {
-    waiters: BTreeSet<Waiter>,
+    waiters: BTreeSet<(Group, Waiter)>,
     poll_at: Micros,
     /// The owner that was asked to tell of it, if this node is none.
     source: Option<MemberId>,
+}
+
+impl Queue {
+    fn of_group(&self, group: Group) -> impl Iterator<Item = Waiter> {
+        let first = Waiter { since: Micros(0), client: 0, part: 0 };
+        self.waiters.range((group, first)..).take_while(move |it| it.0 == group).map(|it| it.1)
+    }
+
+    /// Returns the first waiter of each consumer group, and all that have no group.
+    fn first_of_groups(&self) -> impl Iterator<Item = Waiter> {
+        let first = Waiter { since: Micros(0), client: 0, part: 0 };
+        let from = move |group: u64| self.waiters.range((Some(group), first)..).next();
+        let firsts = core::iter::successors(from(0), move |(group, _)| from((*group)?.checked_add(1)?));
+        self.of_group(None).chain(firsts.map(|it| it.1))
+    }
 }
 
 /// Asks an owner to tell of a key, unless this node sees its changes itself.
@@ -65,24 +90,30 @@ fn watch(cx: &mut Context, (id, hash, kind): Topic) -> Option<MemberId> {
 
 impl Waiters {
     pub fn park(&mut self, cx: &mut Context, id: JournalId, client: RequestId, wait: Wait) {
-        let (Wait { keys, kind, waiter, patience }, now) = (wait, cx.now().mono);
+        let (Wait { keys, kind, group, passes_on, waiter, patience }, now) = (wait, cx.now().mono);
+        let topics: SmallVec<_> = keys.iter().map(|key| (id, hash_key(key), kind)).collect();
+        let group = group.map(|name| hash_key(&name));
         self.release(cx, waiter, false);
+        if passes_on {
+            let queues = topics.iter().filter_map(|topic| self.queues.get(topic));
+            let next = queues.flat_map(|queue| queue.of_group(group).take(PASSED_ON_COUNT)).collect();
+            self.release_all(cx, next, false);
+        }
         if patience == Micros(0) {
             return cx.reply(client, Reply::Woken(false));
         }
         if self.parked.len() >= COUNT_MAX {
             return cx.refuse(client, Refusal::TryAgain("too many clients are blocked"));
         }
-        let topics: SmallVec<_> = keys.iter().map(|key| (id, hash_key(key), kind)).collect();
         for topic in &topics {
             let new = || Queue {
                 waiters: BTreeSet::new(),
                 poll_at: now + WAITER_POLL_EVERY,
                 source: watch(cx, *topic),
             };
-            self.queues.entry(*topic).or_insert_with(new).waiters.insert(waiter);
+            self.queues.entry(*topic).or_insert_with(new).waiters.insert((group, waiter));
         }
-        self.parked.insert(waiter, Parked { client, topics, until: now + patience });
+        self.parked.insert(waiter, Parked { client, topics, group, until: now + patience });
         self.deadlines.insert((now + patience, waiter));
         self.arm(cx);
     }
@@ -96,27 +127,31 @@ impl Waiters {
     }
 
     fn release(&mut self, cx: &mut Context, waiter: Waiter, has_elements: bool) {
-        let Some(Parked { client, topics, until }) = self.parked.remove(&waiter) else { return };
+        let Some(Parked { client, topics, group, until }) = self.parked.remove(&waiter) else { return };
         self.deadlines.remove(&(until, waiter));
         for topic in topics {
             let queue = self.queues.get_mut(&topic);
-            if queue.is_some_and(|queue| queue.waiters.remove(&waiter) && queue.waiters.is_empty()) {
+            if queue.is_some_and(|queue| queue.waiters.remove(&(group, waiter)) && queue.waiters.is_empty()) {
                 self.queues.remove(&topic);
             }
         }
         cx.reply(client, Reply::Woken(has_elements));
     }
 
-    /// Releases the first waiters of a key. Those of a stream may be of different groups or of none, so all
-    /// of them go.
+    fn release_all(&mut self, cx: &mut Context, waiters: Vec<Waiter>, has_elements: bool) {
+        waiters.into_iter().for_each(|waiter| self.release(cx, waiter, has_elements));
+    }
+
+    /// Releases the first waiters of a key that has so many elements. A stream without any may be gone, which
+    /// all of its waiters have to see.
     fn release_first(&mut self, cx: &mut Context, topic: Topic, count: u64, has_elements: bool) {
-        let count = if topic.2 == Kind::Stream { usize::MAX } else { count as usize };
-        let first = self.queues.get(&topic).into_iter().flat_map(|queue| queue.waiters.iter().take(count));
-        first
-            .copied()
-            .collect::<Vec<_>>()
-            .into_iter()
-            .for_each(|waiter| self.release(cx, waiter, has_elements));
+        let Some(queue) = self.queues.get(&topic) else { return };
+        let first = match (topic.2, count) {
+            (Kind::Stream, 0) => queue.waiters.iter().map(|it| it.1).collect(),
+            (Kind::Stream, _) => queue.first_of_groups().collect(),
+            _ => queue.of_group(None).take(count as usize).collect(),
+        };
+        self.release_all(cx, first, has_elements);
     }
 
     /// The time of some waiters is over.
@@ -152,13 +187,17 @@ impl Waiters {
                 let shape = kind
                     .and(record)
                     .and_then(|it| Held::of_record(&Bytes::copy_from_slice(it)).ok()?.shape());
+                let mut count = shape.map_or(0, |shape| shape.length);
                 if let Some(news) = shape.filter(|_| topic.2 == Kind::Stream).map(|shape| shape.news()) {
                     self.streams.insert(topic, news);
-                    if known == Some(news) {
-                        continue;
+                    match known {
+                        Some(known) if known == news => continue,
+                        // All consumers of a group that is gone have to get an error.
+                        Some(known) if known.group_count > news.group_count => count = 0,
+                        _ => {}
                     }
                 }
-                self.wake_everywhere(cx, topic, shape.map_or(0, |shape| shape.length));
+                self.wake_everywhere(cx, topic, count);
             }
         }
     }

@@ -4,22 +4,13 @@
 use super::key::{JournalId, RECORD_PREFIX_BYTES, push_record_key};
 use super::{Miss, PageRange, Store};
 use crate::data::io::{Outbox, Tables};
-use crate::lsm::{self, ScanPage, ScanRange};
-use crate::value::{Entries, Span, after, hash_of, key_in, key_record};
+use crate::lsm::{self, RangePage, ScanPage, ScanRange};
+use crate::value::{Span, hash_of, key_head, key_record};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// A page of elements ends with the one that reaches this size.
 const PAGE_BYTES: u32 = 256 << 10;
-
-/// The read of a page of elements.
-pub struct ElementScan {
-    pub scan: lsm::Scan,
-    /// What is left of the caller's span, and the part of it that is read. Both are engine keys.
-    rest: Span,
-    part: Span,
-    reverse: bool,
-}
 
 impl Miss {
     /// The read that finds the record.
@@ -31,7 +22,7 @@ impl Miss {
 impl Store {
     /// The engine key of a record.
     pub fn record_key(&self, id: JournalId, record_key: &[u8]) -> Bytes {
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(RECORD_PREFIX_BYTES + record_key.len());
         push_record_key(&mut bytes, id, self.journal(id).state.copy, record_key);
         Bytes::from(bytes)
     }
@@ -39,6 +30,19 @@ impl Store {
     pub fn engine_key_of(&self, id: JournalId, key: &[u8]) -> Bytes {
         self.record_key(id, &key_record(hash_of(key), key))
     }
+
+    /// [`Store::record_key`] into a buffer.
+    pub fn set_record_key(&self, bytes: &mut Vec<u8>, id: JournalId, record_key: &[u8]) {
+        bytes.clear();
+        push_record_key(bytes, id, self.journal(id).state.copy, record_key);
+    }
+
+    /// [`Store::engine_key_of`] into a buffer.
+    pub fn set_engine_key_of(&self, bytes: &mut Vec<u8>, id: JournalId, key: &[u8]) {
+        self.set_record_key(bytes, id, &key_head(hash_of(key)));
+        bytes.extend_from_slice(key);
+    }
+
     /// A record, if memory knows it.
     #[inline]
     pub fn record(&mut self, id: JournalId, record_key: &[u8]) -> Result<Option<Bytes>, Miss> {
@@ -61,41 +65,28 @@ impl Store {
         tables: &mut dyn Tables,
     ) -> Option<ScanPage> {
         let PageRange { from, to, limit, bytes_max } = range;
-        match tables.scan(&self.scan(from, to, limit, bytes_max)) {
+        let scan = self.scan(from, to, limit, bytes_max);
+        match tables.wait_for(|storage, cache| scan.run_shared(storage, cache)) {
             Err(lsm::Error::Superseded) => None,
             page => page.map_err(|error| self.on_unreadable(out, error)).ok(),
         }
     }
-    /// Begins a [`crate::value::Records::scan`]. `None` if the span is known to have no records.
-    pub fn begin_scan(
+
+    /// Returns the first page of a span of records if memory has it, and otherwise its scan.
+    pub fn records_in(
         &mut self,
         id: JournalId,
         span: &Span,
         reverse: bool,
         limit: u32,
-    ) -> Option<ElementScan> {
-        let mut rest = span.behind(&self.record_key(id, &[]));
-        let part = self.journals.gaps.next_part(&mut rest, reverse)?;
-        // The record that was popped last is often still in front.
-        let (Span { from, to }, limit) = (part.clone(), limit + 1);
-        let scan = self.db.scan(ScanRange { from, to, limit, bytes_max: PAGE_BYTES, reverse });
-        Some(ElementScan { scan, rest, part, reverse })
+    ) -> Result<RangePage, lsm::Scan> {
+        let (from, to) = (self.record_key(id, &span.from), self.record_key(id, &span.to));
+        self.db.lend_range(ScanRange { from, to, limit, bytes_max: PAGE_BYTES, reverse })
     }
-    /// Ends it. Returns the records, and what is left of the span.
-    pub fn end_scan(&mut self, scan: ElementScan, page: ScanPage) -> (Entries, Span) {
-        let (ElementScan { mut rest, part, reverse, .. }, ScanPage { mut entries, next }) = (scan, page);
-        let unread = match next {
-            Some(next) if reverse => Span { from: part.from.clone(), to: after(&next) },
-            Some(next) => Span { from: next, to: part.to.clone() },
-            None => Span::default(),
-        };
-        let read = rest.take_until(part.reached(&unread, reverse), reverse);
-        // The write of a key closes no gap, so none is kept among keys.
-        if key_in(&part.from[RECORD_PREFIX_BYTES..]).is_none() {
-            self.journals.gaps.on_read(read, reverse, &entries);
-        }
-        let keys = entries.iter_mut().map(|(key, _)| key).chain([&mut rest.from, &mut rest.to]);
-        keys.for_each(|key| bytes::Buf::advance(key, RECORD_PREFIX_BYTES));
-        (entries, rest)
+
+    /// Takes the page of such a scan, which may spare later ones its deleted records. Its journal must not have
+    /// changed since the scan began.
+    pub fn remember_range(&mut self, page: &RangePage) {
+        self.db.remember_range(page);
     }
 }

@@ -14,9 +14,10 @@
 //! On disk: add columns, never change one.
 
 use crate::base::{KeyspaceId, MemberId, PartitionId};
+use crate::lsm::OrderedRanges;
 use crate::message::Position;
 use crate::ring::partition_of_key;
-use crate::value::hash_of;
+use crate::value::{BEHIND_KEYS, hash_of};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -34,6 +35,12 @@ const HINT_PREFIX_BYTES: usize = CELL_PREFIX_BYTES + 2;
 
 /// Bytes before the record key in the engine key of a journal's record.
 pub const RECORD_PREFIX_BYTES: usize = 5;
+
+/// The records of a journal behind its keys. Commands and sweeps scan them all the time.
+pub const ELEMENTS_AND_INDEXES: OrderedRanges = OrderedRanges(|from, to| {
+    matches!(from, [RECORDS, _, _, _, _, kind, ..] if *kind >= BEHIND_KEYS[0])
+        && to.first_chunk::<RECORD_PREFIX_BYTES>() == from.first_chunk()
+});
 
 /// Names a journal: a strong keyspace has one for each partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -168,7 +168,7 @@ impl Store {
         checkpoint_from_bytes: Option<u64>,
     ) -> Result<(Store, lsm::Recovery), lsm::Error> {
         let (sabotage, hash_seed) = (options.sabotage, options.hash_seed);
-        let (mut db, recovery) = Db::open(storage, cache, options)?;
+        let (mut db, recovery) = Db::open_ordering(storage, cache, options, key::ELEMENTS_AND_INDEXES)?;
         let mut read = |key: &[u8]| match db.get(key) {
             Lookup::Found(bytes) => Ok(Some(bytes)),
             Lookup::Absent => Ok(None),

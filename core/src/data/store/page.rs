@@ -80,6 +80,14 @@ impl Store {
         let scan = if paging == Paging::Uncached { scan.uncached() } else { scan };
         self.scans.insert(out.start(Work::Scan(scan, token.priority())), (range, paging, token));
     }
+
+    /// Runs a scan for `token`, only so that the caches have its blocks.
+    pub fn load_page(&mut self, out: &mut Outbox, scan: lsm::Scan, token: Token) {
+        let lsm::ScanRange { from, to, limit, bytes_max, .. } = scan.range().clone();
+        let id = out.start(Work::Scan(scan, token.priority()));
+        self.scans.insert(id, (PageRange { from, to, limit, bytes_max }, Paging::Plain, token));
+    }
+
     /// Takes the result of a range read. `None` if it is read again.
     pub fn on_page(
         &mut self,

@@ -147,7 +147,7 @@ impl Store {
         if read.last == self.last {
             return read.value.clone();
         }
-        self.db.get_in_memory(&read.engine_key).map_or_else(|| read.value.clone(), Ok)
+        self.db.get_if_known(&read.engine_key).map_or_else(|| read.value.clone(), Ok)
     }
     /// Whether anybody waits for a cell of `partition`.
     pub fn is_reading_in(&self, partition: PartitionId) -> bool {

@@ -11,7 +11,7 @@ use crate::base::{Bug, Micros, Order, PartitionId, Writer};
 use crate::data::io::DiskReport;
 use crate::lsm::{self, Purpose};
 use crate::message::{Ballot, Head, JournalHistory as History, Step, StepId};
-use crate::value::{Gaps, Span, WriteSet, is_flush, key_in};
+use crate::value::{Span, WriteSet, is_flush, key_in};
 use alloc::vec::Vec;
 
 /// Up to so many steps are deleted one by one. Removing a range walks the memtable.
@@ -35,8 +35,6 @@ pub struct Journals {
     is_pin_stored: bool,
     /// The last [`Journal::generation`] given.
     pub(super) generation: u64,
-    /// Derived: engine keys at which scans have found no elements.
-    pub(super) gaps: Gaps,
     /// At least the length of all their lists of deletions.
     pub(super) deletion_count: usize,
     /// Keys and values are put together here.
@@ -430,9 +428,6 @@ impl Store {
         for (record_key, record) in changes {
             push_record_key(key, id, copy, record_key);
             self.reads.on_written(key);
-            if record.is_some() && key_in(record_key).is_none() {
-                self.journals.gaps.on_put(key);
-            }
             match (record, &source) {
                 (Some(record), Some((source, end))) => {
                     self.batch.put_from(key, record, source, end - record.as_ptr().addr())

@@ -26,6 +26,26 @@ const RADIX_COUNT_MIN: usize = 8;
 /// And so are those that have this many bytes in common.
 const RADIX_BYTES_MAX: usize = 64;
 
+/// In place of the prefix of a slot that is in the tree, or removed. A key with this prefix never waits.
+pub(super) const NOT_WAITING: u64 = u64::MAX;
+
+/// A record, where it lies.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::lsm) struct Record<'a> {
+    pub(in crate::lsm) key: &'a [u8],
+    pub(in crate::lsm) value: &'a [u8],
+    pub(in crate::lsm) kind: Kind,
+    /// `None` if it lies in a row.
+    slot: Option<&'a Slot>,
+}
+
+impl Record<'_> {
+    /// Returns its value to keep. That is a copy if it lies in a row.
+    pub(in crate::lsm) fn kept_value(&self) -> Bytes {
+        self.slot.map_or_else(|| Bytes::copy_from_slice(self.value), Slot::value)
+    }
+}
+
 /// A record that other threads may read: key and value are neighbours.
 #[derive(Debug, Clone)]
 pub(in crate::lsm) struct Slot {
@@ -60,7 +80,7 @@ pub(in crate::lsm) struct Shared<'a> {
 enum Home {
     Row(Place),
     Arena(Slot),
-    /// A removed range has taken it out.
+    /// A removed range has taken it out, or a deletion that needs no tombstone.
     Removed,
 }
 
@@ -96,8 +116,10 @@ pub(super) struct Slots {
     /// The engine's rows. They go from one active memtable to the next.
     pub(super) rows: Rows,
     homes: Homes,
-    /// The first bytes of the keys, in chunks: most of what is to be sorted needs no look at a key.
+    /// The first bytes of the keys that wait for their place in the tree, in chunks: most of what is to be
+    /// sorted needs no look at a key.
     prefixes: Vec<Vec<u64>>,
+    pub(super) waiting_count: u32,
     /// Of all that were ever filled.
     pub(super) count: u32,
     /// No record below this number lies in a row.
@@ -167,12 +189,18 @@ impl Slots {
             _ => unreachable!("only the active memtable links to rows, and removed records are in no order"),
         }
     }
-    /// A record that stays as it is now.
-    pub(super) fn copy(&self, number: u32) -> Slot {
-        let Home::Row(place) = *self.homes.at(number) else { return self.shared(number).clone() };
+
+    #[inline]
+    pub(super) fn record(&self, number: u32) -> Record<'_> {
+        let Home::Row(place) = *self.homes.at(number) else {
+            let slot = self.shared(number);
+            return Record { key: slot.key(), value: slot.value_slice(), kind: slot.kind, slot: Some(slot) };
+        };
         let row = self.rows.at(place);
-        Slot { bytes: Bytes::copy_from_slice(row.bytes), key_len: row.key_len as u32, kind: row.kind }
+        let (key, value) = row.bytes.split_at(row.key_len);
+        Record { key, value, kind: row.kind, slot: None }
     }
+
     #[inline]
     pub(super) fn key(&self, number: u32) -> &[u8] {
         match self.homes.at(number) {
@@ -180,7 +208,18 @@ impl Slots {
             _ => self.shared(number).key(),
         }
     }
-    pub(super) fn is_removed(&self, number: u32) -> bool {
+
+    pub(super) fn is_waiting(&self, number: u32) -> bool {
+        self.prefixes[number as usize / SLOT_CHUNK_COUNT][number as usize % SLOT_CHUNK_COUNT] != NOT_WAITING
+    }
+
+    /// A slot that has waited is in the tree now, or removed.
+    pub(super) fn stop_waiting(&mut self, number: u32) {
+        self.prefixes[number as usize / SLOT_CHUNK_COUNT][number as usize % SLOT_CHUNK_COUNT] = NOT_WAITING;
+        self.waiting_count -= 1;
+    }
+
+    fn is_removed(&self, number: u32) -> bool {
         matches!(self.homes.at(number), Home::Removed)
     }
     /// The number of the record of `key`, if it is in the arena.
@@ -189,8 +228,7 @@ impl Slots {
         self.homes.index.find(hash as u32, |number| self.shared(number).key() == key)
     }
     /// The same wherever it is.
-    pub(super) fn find(&self, key: &[u8]) -> Option<u32> {
-        let hash = self.hash(key);
+    pub(super) fn find(&self, key: &[u8], hash: u64) -> Option<u32> {
         self.rows.link_of(key, hash).or_else(|| self.find_shared(key, hash))
     }
     /// Loads what writes of keys with these hashes need beside their rows.
@@ -201,7 +239,7 @@ impl Slots {
             seen ^ u64::from(*self.key(number).first().unwrap_or(&0))
         })
     }
-    /// Keeps the record whose key and value are `bytes`; true if the key is new here. `bytes` are not copied to the arena if they are a
+    /// Keeps the record whose key and value are `bytes`; true if the key is new here, and so waits. `bytes` are not copied to the arena if they are a
     /// part of `shared`.
     pub(super) fn write(
         &mut self,
@@ -244,13 +282,16 @@ impl Slots {
             self.homes.set(number, home);
             return false;
         }
-        self.count += 1;
+        (self.count, self.waiting_count) = (self.count + 1, self.waiting_count + 1);
         push_chunked(&mut self.prefixes, key_prefix(key));
         push_chunked(&mut self.homes.chunks, home);
         true
     }
-    /// Takes a record out, for a removed range.
+    /// Takes a record out. Its row stays.
     pub(super) fn remove(&mut self, number: u32) {
+        if self.is_waiting(number) {
+            self.stop_waiting(number);
+        }
         match self.homes.at(number) {
             Home::Row(place) => self.rows.set_link(*place, None),
             _ => self.homes.index.remove(self.hash(self.key(number)) as u32, number),
@@ -292,7 +333,7 @@ impl Slots {
     pub(super) fn check(&self) -> Result<(), &'static str> {
         let (mut shared_count, mut linked_count) = (0, 0);
         for number in (0..self.count).filter(|number| !self.is_removed(*number)) {
-            if self.find(self.key(number)) != Some(number) {
+            if self.find(self.key(number), self.hash(self.key(number))) != Some(number) {
                 return Err("memtable index does not lead to a record");
             }
             match self.homes.at(number) {
@@ -309,7 +350,7 @@ impl Slots {
     pub(super) fn place_of(&self, key: &[u8], sorted: &[u32]) -> u32 {
         sorted.partition_point(|number| self.key(*number) < key) as u32
     }
-    /// Of the slots from number `first` on whose keys are in `from..to` (`None`: up to the last), the first `limit` in order,
+    /// Of the waiting slots from number `first` on whose keys are in `from..to` (`None`: up to the last), the first `limit` in order,
     /// or the last ones in reverse.
     pub(super) fn select(
         &self,
@@ -325,7 +366,7 @@ impl Slots {
         let prefixes = self.prefixes.iter().skip(chunk).flatten().skip(skipped);
         for (prefix, number) in prefixes.zip(first..) {
             let is_in = (low..=high).contains(prefix)
-                && !self.is_removed(number)
+                && *prefix != NOT_WAITING
                 && (*prefix > low || self.key(number) >= from)
                 && (*prefix < high || to.is_none_or(|to| self.key(number) < to));
             if is_in {

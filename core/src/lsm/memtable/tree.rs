@@ -4,8 +4,8 @@
 //! follows few pointers. Leaves are linked both ways, so that scans need no stack.
 
 use super::Position;
-use super::slots::Slots;
-use crate::lsm::entry::key_prefix;
+use super::slots::{NOT_WAITING, Slots};
+use crate::lsm::entry::{compare, key_prefix};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::{cmp::Ordering, ops::Range};
@@ -15,9 +15,12 @@ use smallvec::SmallVec;
 const LEAF_SLOT_COUNT: usize = 48;
 /// Children of an inner node.
 const INNER_CHILD_COUNT: usize = 64;
-/// Nodes are half full at least but at the right edge, so 2^32 leaves are never this deep.
+/// A node splits only when it is full, so 2^32 slots never make a tree this deep.
 const HEIGHT_MAX: usize = 16;
 const NONE: u32 = u32::MAX;
+
+/// The inner nodes from the root on, each with the index of the child that was taken.
+type Path = [(u32, u32); HEIGHT_MAX];
 
 #[derive(Debug, Clone)]
 pub(super) struct Tree {
@@ -28,7 +31,7 @@ pub(super) struct Tree {
     pub(super) leaves: Vec<Leaf>,
     pub(super) slots: Slots,
     pub(super) count: u64,
-    /// So many slots, the first ones, are in leaves; the others wait.
+    /// No slot below this number waits for its place in a leaf.
     pub(super) hung: u32,
     /// Those to come go into leaves at once, unless others wait.
     pub(super) keeps_order: bool,
@@ -47,7 +50,7 @@ impl Heads {
     #[inline]
     fn locate(&self, key: &[u8]) -> Range<usize> {
         let skip = self.common.len();
-        match key[..key.len().min(skip)].cmp(&self.common) {
+        match compare(&key[..key.len().min(skip)], &self.common) {
             Ordering::Less => 0..0,
             Ordering::Greater => self.heads.len()..self.heads.len(),
             Ordering::Equal => {
@@ -162,20 +165,24 @@ impl Inner {
 }
 
 impl Tree {
+    /// Returns the leaf of a key, and the way there.
     #[inline]
-    fn leaf_of(&self, key: &[u8]) -> u32 {
-        let mut node = self.root;
-        for _ in 0..self.height {
+    fn descend(&self, key: &[u8]) -> (u32, Path) {
+        let (mut node, mut path) = (self.root, [(0, 0); HEIGHT_MAX]);
+        for step in &mut path[..self.height as usize] {
             let inner = &self.inners[node as usize];
-            node = inner.children[inner.child_of(key)];
+            let child = inner.child_of(key);
+            *step = (node, child as u32);
+            node = inner.children[child];
         }
-        node
+        (node, path)
     }
+
     pub(super) fn lower_bound(&self, key: &[u8]) -> (u32, u32) {
-        let leaf = self.leaf_of(key);
+        let (leaf, _) = self.descend(key);
         (leaf, self.leaves[leaf as usize].find(key, &self.slots) as u32)
     }
-    /// The slot at `index` of `leaf`, or the first one of a later leaf. Removed ranges leave empty leaves behind.
+    /// The slot at `index` of `leaf`, or the first one of a later leaf.
     pub(super) fn forward(&self, mut leaf: u32, mut index: u32) -> Position {
         while leaf != NONE {
             let here = &self.leaves[leaf as usize];
@@ -198,37 +205,36 @@ impl Tree {
         Some((leaf, index - 1))
     }
 
-    /// A slot was added.
-    pub(super) fn on_added(&mut self) {
+    /// The slot of `key` was added. With `is_ordered` it does not wait.
+    #[inline]
+    pub(super) fn on_added(&mut self, key: &[u8], is_ordered: bool) {
         self.count += 1;
-        if self.keeps_order && self.hung + 1 == self.slots.count {
-            self.hang_some(1);
+        if is_ordered || (self.keeps_order && self.slots.waiting_count == 1) || key_prefix(key) == NOT_WAITING
+        {
+            self.hang(self.slots.count - 1);
+        }
+        if self.is_ordered() {
+            self.hung = self.slots.count;
         }
     }
     pub(super) fn is_ordered(&self) -> bool {
-        self.hung == self.slots.count
+        self.slots.waiting_count == 0
     }
-    /// Puts the next `count` slots into leaves.
-    pub(super) fn hang_some(&mut self, count: u32) {
-        let end = self.slots.count.min(self.hung.saturating_add(count));
-        for number in self.hung..end {
-            if !self.slots.is_removed(number) {
-                self.hang(number);
+    /// Puts the next `count` slots that wait into leaves.
+    pub(super) fn hang_some(&mut self, mut count: u32) {
+        while count > 0 && !self.is_ordered() {
+            if self.slots.is_waiting(self.hung) {
+                self.hang(self.hung);
+                count -= 1;
             }
+            self.hung += 1;
         }
-        self.hung = end;
     }
-    /// Puts a slot into its leaf.
+    /// Puts a slot that waits into its leaf.
     fn hang(&mut self, number: u32) {
-        let (slots, mut node) = (&self.slots, self.root);
-        let key = slots.key(number);
-        let mut path = [(0u32, 0u32); HEIGHT_MAX];
-        for step in &mut path[..self.height as usize] {
-            let inner = &self.inners[node as usize];
-            let child = inner.child_of(key);
-            *step = (node, child as u32);
-            node = inner.children[child];
-        }
+        self.slots.stop_waiting(number);
+        let (slots, key) = (&self.slots, self.slots.key(number));
+        let (node, path) = self.descend(key);
         let index = self.leaves[node as usize].find(key, slots);
         let new = self.leaves.len() as u32;
         let leaf = &mut self.leaves[node as usize];
@@ -297,25 +303,67 @@ impl Tree {
         self.slots.remove(number);
         self.count -= 1;
     }
-    pub(super) fn remove_range(&mut self, from: &[u8], to: &[u8]) {
-        if !self.is_ordered() {
+
+    /// Removes the slot of `key`, which has that number.
+    pub(super) fn remove(&mut self, key: &[u8], number: u32) {
+        if self.slots.is_waiting(number) {
+            return self.take_out(number);
+        }
+        let (leaf, _) = self.descend(key);
+        let index = self.leaves[leaf as usize].numbers.iter().position(|other| *other == number);
+        let index = index.expect("a slot that does not wait is in the leaf of its key");
+        self.drain(leaf, index..index + 1);
+    }
+
+    /// Removes the slots of a range. With `is_ordered` none of them waits.
+    pub(super) fn remove_range(&mut self, from: &[u8], to: &[u8], is_ordered: bool) {
+        if !is_ordered && !self.is_ordered() {
             let waiting = self.slots.select(self.hung, from, Some(to), usize::MAX, false);
             waiting.into_iter().for_each(|number| self.take_out(number));
         }
         let (mut leaf, start) = self.lower_bound(from);
         let mut start = start as usize;
         while leaf != NONE {
-            let here = &mut self.leaves[leaf as usize];
-            let slots = &self.slots;
-            let end = here.numbers.partition_point(|number| slots.key(*number) < to).max(start);
-            let removed: SmallVec<[u32; LEAF_SLOT_COUNT]> = here.numbers.drain(start..end).collect();
-            here.heads.heads.drain(start..end);
-            let (is_end, next) = (start < here.numbers.len(), here.next);
-            removed.into_iter().for_each(|number| self.take_out(number));
-            if is_end {
+            let here = &self.leaves[leaf as usize];
+            let end = here.numbers.partition_point(|number| self.slots.key(*number) < to).max(start);
+            let next = if end < here.numbers.len() { NONE } else { here.next };
+            self.drain(leaf, start..end);
+            (leaf, start) = (next, 0);
+        }
+    }
+
+    /// Removes slots of a leaf. A leaf without slots leaves the tree, so that no scan has to pass it.
+    fn drain(&mut self, leaf: u32, indexes: Range<usize>) {
+        let here = &mut self.leaves[leaf as usize];
+        let removed: SmallVec<[u32; LEAF_SLOT_COUNT]> = here.numbers.drain(indexes.clone()).collect();
+        here.heads.heads.drain(indexes);
+        if here.numbers.is_empty()
+            && (here.previous, here.next) != (NONE, NONE)
+            && let Some(number) = removed.first()
+        {
+            let (_, path) = self.descend(self.slots.key(*number));
+            self.remove_leaf(leaf, &path);
+        }
+        removed.into_iter().for_each(|number| self.take_out(number));
+    }
+
+    fn remove_leaf(&mut self, leaf: u32, path: &Path) {
+        let Leaf { previous, next, .. } = core::mem::take(&mut self.leaves[leaf as usize]);
+        if previous != NONE {
+            self.leaves[previous as usize].next = next;
+        }
+        if next != NONE {
+            self.leaves[next as usize].previous = previous;
+        }
+        // Another leaf is left, so some node on the way has a second child.
+        for (node, index) in path[..self.height as usize].iter().rev() {
+            let (inner, index) = (&mut self.inners[*node as usize], *index as usize);
+            inner.children.remove(index);
+            if !inner.children.is_empty() {
+                inner.keys.remove(index.saturating_sub(1));
+                inner.heads.heads.remove(index.saturating_sub(1));
                 return;
             }
-            (leaf, start) = (next, 0);
         }
     }
 }

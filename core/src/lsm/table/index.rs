@@ -1,4 +1,4 @@
-//! The index and filter blocks of a table. A large table keeps them in memory once they are read, as far as the cache lends
+//! The index and filter blocks of a table. A table keeps them in memory once they are read, as far as the cache lends
 //! it room. A look-up then asks the cache for one block instead of four.
 
 use super::{Handle, Loader, Table, top_handles};
@@ -7,9 +7,6 @@ use crate::lsm::{Error, block::Block, cache::Loan};
 use alloc::{borrow::Cow, boxed::Box, vec::Vec};
 use bytes::Bytes;
 use once_cell::race::OnceBox;
-
-/// Smaller tables have few blocks, and leave all of them to the cache. Small in tests, so that both kinds occur.
-const KEEPING_BYTES_MIN: u64 = if cfg!(test) { 1 << 10 } else { 1 << 20 };
 
 /// What a table keeps. Derived state: a clone starts empty, and it plays no part when tables are compared.
 #[derive(Debug, Default)]
@@ -52,14 +49,12 @@ impl Table {
             return Ok(Cow::Borrowed(&top.block));
         }
         let block = loader.block(self, self.top)?;
-        if self.file_bytes >= KEEPING_BYTES_MIN {
-            let bytes = block.bytes_with_heads() + block.count() * size_of::<Part>();
-            let parts = || (0..block.count()).map(|_| Part::default()).collect();
-            self.keep(loader, self.top, &self.kept.0, bytes, || Top {
-                block: block.with_heads(),
-                parts: parts(),
-            });
-        }
+        let bytes = block.bytes_with_heads() + block.count() * size_of::<Part>();
+        let parts = || (0..block.count()).map(|_| Part::default()).collect();
+        self.keep(loader, self.top, &self.kept.0, bytes, || Top {
+            block: block.with_heads(),
+            parts: parts(),
+        });
         Ok(Cow::Owned(block))
     }
     /// The index block that entry `at` of the top index names.

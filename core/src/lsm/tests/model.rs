@@ -83,7 +83,8 @@ fn compare(
     if reverse {
         expected.reverse();
     }
-    assert_eq!(rig.scan(range).unwrap(), expected, "{note} {from:?}..{to:?} reverse {reverse}");
+    assert_eq!(rig.scan(range.clone()).unwrap(), expected, "{note} {from:?}..{to:?} reverse {reverse}");
+    assert_eq!(rig.lend(range).unwrap().0, expected, "{note} {from:?}..{to:?} reverse {reverse}, lent");
 }
 
 #[test]
@@ -139,6 +140,48 @@ fn random_options_and_operations_agree_with_a_map() {
         most = most.max(compactions);
     }
     assert!(most > 20, "the test compacts: {most}");
+}
+
+/// Keys come and go, so that tombstones are left out, dropped early, and passed by scans that get cached.
+#[test]
+fn keys_that_come_and_go_agree_with_a_map() {
+    let mut cached_count = 0;
+    for seed in 0..60 {
+        let mut random = Random::new(seed);
+        let (options, style, count) = (options(&mut random), seed % 3, *random.pick(&[60, 400]).unwrap());
+        let (mut rig, _) = Rig::open(MemoryDisk::new(), &options).unwrap();
+        let mut model = Model::new();
+        for step in 0..1_500 {
+            let note = alloc::format!("seed {seed} step {step}");
+            let (mut after, mut batch) = (model.clone(), Batch::new());
+            if step % 300 < 150 || random.chance(1, 10) {
+                batch = change(&mut random, style, count, &mut after);
+            }
+            for _ in 0..random.below(if step % 300 < 150 { 2 } else { 5 }) {
+                let known = after.range(key(&mut random, style, count)..).next().map(|(key, _)| key.clone());
+                known.inspect(|key| batch.delete(key)).and_then(|key| after.remove(&key));
+            }
+            if !batch.is_empty() && rig.db.write(&batch).is_ok() {
+                model = after;
+            }
+            rig.write_log(false);
+            match random.below(200) {
+                0 => rig = Rig::open(rig.disk, &options).unwrap().0,
+                1..6 => rig.db.freeze(),
+                6..30 => rig.work(),
+                30..70 => {
+                    compare(&mut rig, &model, &mut random, style, count, &note);
+                    let has_tables = rig.db.stats().table_bytes.iter().any(|bytes| *bytes > 0);
+                    let (all, scan_count) = rig.lend(everything(false, 1_000)).unwrap();
+                    assert!(all.iter().map(|(key, _)| key).eq(model.keys()), "{note}");
+                    cached_count += usize::from(has_tables && scan_count == 0);
+                    rig.db.check_deeply().unwrap();
+                }
+                _ => {}
+            }
+        }
+    }
+    assert!(cached_count > 100, "the range cache has answered {cached_count} times");
 }
 
 #[test]

@@ -85,7 +85,8 @@ pub(crate) fn long_script(key: Bytes, work_ms: u32) -> Op {
 
 fn script_on(key: Bytes, word: &[u8]) -> Op {
     let (name, text) = (Bytes::from_static(b"teller"), Bytes::from_static(b"the text of the teller"));
-    let script = Script { keys: vec![key], name, text, words: vec![Bytes::copy_from_slice(word)] };
+    let script =
+        Script { keys: vec![key], name, text, words: vec![Bytes::copy_from_slice(word)], only_reads: false };
     Op::Run(Transaction::of([Command::Script(script.into())]).into())
 }
 

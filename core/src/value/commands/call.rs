@@ -8,13 +8,15 @@ use super::response::{Builder, Response};
 use super::run::{Args, Fail, Run};
 use super::{hash, list, named, stream, string};
 use crate::base::{DecodeError, KeyspaceId, Reader, Writer};
-use crate::value::{BYTES_IN_UNIT, Draft, Expiry, Held, Kind, NoRecords, Stop, Time, Totals, element_record};
+use crate::value::{BYTES_IN_UNIT, Draft, Expiry, Held, Kind, NoRecords, Stop, Time, Totals, element_key};
 use alloc::{borrow::Cow, string::ToString, vec::Vec};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use smallvec::{SmallVec, smallvec};
 
 /// Most elements of one call that are read ahead of it.
 const WANTED_COUNT_MAX: usize = 1_024;
+
+const WORDS_BUFFER_BYTES: usize = 1 << 10;
 
 type Words = SmallVec<[Bytes; 3]>;
 
@@ -79,7 +81,25 @@ impl Call {
         let mut all = Bytes::from(all);
         Call::with(definition, words.map(|word| all.split_to(word.len())).collect::<Words>())
     }
-    /// The same for a command that is known to exist.
+
+    /// The same with the copies in a buffer that many calls share.
+    #[inline]
+    pub fn new_in<'a>(
+        buffer: &mut BytesMut,
+        definition: &'static Definition,
+        words: impl Iterator<Item = &'a [u8]>,
+    ) -> Call {
+        let copy = |word: &[u8]| {
+            if buffer.capacity() < word.len() {
+                *buffer = BytesMut::with_capacity(word.len().max(WORDS_BUFFER_BYTES));
+            }
+            buffer.extend_from_slice(word);
+            buffer.split().freeze()
+        };
+        Call::with(definition, words.map(copy).collect::<Words>())
+    }
+
+    /// [`Call::new`] for a command that is known to exist.
     pub fn of(name: &str, words: &[&[u8]]) -> Call {
         let definition = Definition::named(name.as_bytes()).expect("the name is that of a command");
         Call::new(definition, words.iter().copied())
@@ -160,6 +180,20 @@ impl Call {
         }
         Ok(response)
     }
+
+    /// The same for a script or a trial, which go on after an error. The draft remembers a stop.
+    #[inline]
+    pub fn run_as_part(&self, draft: &mut Draft<'_>) -> Result<Response, Stop> {
+        if draft.is_trial {
+            draft.begin();
+        }
+        let response = self.run(draft);
+        if draft.is_trial {
+            draft.end(response.is_ok());
+        }
+        draft.note(response)
+    }
+
     #[inline]
     fn run_function(&self, draft: &mut Draft<'_>) -> Result<Response, Stop> {
         let (args, out) = (self.args(), Builder::new(draft.answer_bytes_max));
@@ -249,24 +283,29 @@ impl Call {
         }
         Call::with(self.definition, words)
     }
-    /// The record keys of the elements that it is known to read, given the record of its first key.
-    pub fn wanted(&self, record: &Bytes) -> Vec<Bytes> {
+
+    /// Whether it is likely to read elements that it does not name.
+    #[inline]
+    pub fn may_scan(&self) -> bool {
+        !self.definition.is_basic && matches!(self.definition.wants, Wants::Unknown)
+    }
+
+    /// Visits the record keys of the elements that it is known to read, given the record of its first key.
+    pub fn for_each_wanted(&self, record: &Bytes, visit: &mut dyn FnMut(&[u8])) {
         let (wants, args) = (self.definition.wants, self.args());
         let held = (!matches!(wants, Wants::Unknown)).then(|| Held::of_record(record).ok()).flatten();
-        let Some(Shape { id: id @ 1.., marks, .. }) = held.as_ref().and_then(Held::shape) else {
-            return Vec::new();
-        };
+        let Some(Shape { id: id @ 1.., marks, .. }) = held.as_ref().and_then(Held::shape) else { return };
         let forms: &[fn(&[u8]) -> named::Key] = match held.and_then(|held| held.field_ends()) {
             Some(_) => &[hash::expiring_key, named::key_of],
             None => &[named::key_of],
         };
-        let of_name = |at| forms.iter().map(move |key_of| element_record(id, &key_of(args.get(at))));
+        let of_name = |at| forms.iter().for_each(|key_of| visit(&element_key(id, &key_of(args.get(at)))));
         match wants {
             Wants::Names(step) => {
-                (1..args.len()).rev().step_by(step).take(WANTED_COUNT_MAX).flat_map(of_name).collect()
+                (1..args.len()).rev().step_by(step).take(WANTED_COUNT_MAX).for_each(of_name)
             }
-            Wants::Fields => (1..args.len()).step_by(2).take(WANTED_COUNT_MAX).flat_map(of_name).collect(),
-            _ => list::ends(&marks).map(|key| element_record(id, &key)).into(),
+            Wants::Fields => (1..args.len()).step_by(2).take(WANTED_COUNT_MAX).for_each(of_name),
+            _ => list::ends(&marks).iter().for_each(|key| visit(&element_key(id, key))),
         }
     }
 

@@ -4,7 +4,7 @@
 //!  index u32  →  at most 2 KiB from the offset index × 2 KiB on          on disk: add, never change
 //! ```
 //!
-//! A long string of which a command changes a part becomes a [`Kind::Chunked`] one: a spread collection of such chunks, whose length is that
+//! A long string of which a command changes a part, or the expiry, becomes a [`Kind::Chunked`] one: a spread collection of such chunks, whose length is that
 //! of the string. Bytes that no chunk has are zeros. `SET` makes it one record again.
 //!
 //! A chunked string may be longer than a value, up to the 512 MiB of Redis. Such an *oversized* string is only read in
@@ -52,6 +52,18 @@ fn overwritten(old: &[u8], offset: usize, part: &[u8]) -> Vec<u8> {
     bytes.resize(length, 0);
     bytes[offset..offset + part.len()].copy_from_slice(part);
     bytes
+}
+
+/// Returns the chunks of a whole string, in its place. The caller saves them.
+pub(super) fn split<'k>(draft: &mut Draft<'_>, entry: Entry<'k>, bytes: &Bytes) -> Done<Collection<'k>> {
+    let mut chunks = Collection::spread_in_place_of(entry, Kind::Chunked, draft);
+    chunks.shape.length = bytes.len() as u64;
+    for (index, chunk) in bytes.chunks(CHUNK_BYTES).enumerate() {
+        if chunk.iter().any(|byte| *byte != 0) {
+            chunks.put_record(draft, &key_of(index), bytes.slice_ref(chunk), None)?;
+        }
+    }
+    Ok(chunks)
 }
 
 /// A string that a command has opened. It is empty if its key is not there.
@@ -127,13 +139,7 @@ impl<'k> Text<'k> {
             Text::Whole(entry, bytes) if length as usize <= WHOLE_BYTES_MAX => {
                 return Ok(Text::Whole(entry, overwritten(&bytes, length as usize, &[]).into()));
             }
-            Text::Whole(entry, bytes) => {
-                let mut chunks = Box::new(Collection::spread_in_place_of(entry, Kind::Chunked, run.draft));
-                for (index, chunk) in bytes.chunks(CHUNK_BYTES).enumerate() {
-                    chunks.put_record(run.draft, &key_of(index), bytes.slice_ref(chunk), None)?;
-                }
-                chunks
-            }
+            Text::Whole(entry, bytes) => Box::new(split(run.draft, entry, &bytes)?),
             Text::Chunked(chunks) => chunks,
         };
         if length > core::mem::replace(&mut chunks.shape.length, length) {

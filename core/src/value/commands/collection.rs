@@ -8,10 +8,10 @@
 //! element is a record under its id, so a change costs what it touches and `RENAME` moves no element. An id is never given twice.
 
 use super::run::{Done, WRONG_TYPE};
-use crate::base::{DecodeError, Reader, Writer};
+use crate::base::{DecodeError, Reader, RecordPage, Writer};
 use crate::value::{
-    Draft, ELEMENT_PREFIX_BYTES, Elements, Entries, Entry, Held, Kind, REMOVED_ONE_BY_ONE, Span, Stop,
-    element_key, element_record,
+    Draft, ELEMENT_PREFIX_BYTES, Elements, Entry, Held, Kind, REMOVED_ONE_BY_ONE, Span, Stop, element_key,
+    element_record,
 };
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -285,8 +285,8 @@ impl<'k> Collection<'k> {
         self.shape.length = self.shape.length.saturating_sub(count);
         if count <= REMOVED_ONE_BY_ONE {
             let mut walk = self.walk(span, false, count);
-            while let Some((key, element)) = walk.next(draft)? {
-                self.remove(draft, &key, element.len())?;
+            while let Some((key, element)) = walk.lend(draft)? {
+                self.remove(draft, key, element.len())?;
             }
             return Ok(());
         }
@@ -310,26 +310,24 @@ impl<'k> Collection<'k> {
     pub fn walk(&self, span: Span, reverse: bool, count: u64) -> Walk {
         let mut walk = self.walk_unordered(span, count);
         if self.is_inline() {
-            walk.page.sort_unstable_by(
-                |one, other| if reverse { one.0.cmp(&other.0) } else { other.0.cmp(&one.0) },
-            );
+            walk.page.sort(reverse);
         }
         Walk { reverse, ..walk }
     }
     /// The same, but those of a small collection come in the order in which they were added.
     pub fn walk_unordered(&self, span: Span, count: u64) -> Walk {
-        let (mut page, mut rest) = (Vec::new(), Span::default());
+        let (mut page, mut rest) = (RecordPage::default(), Span::default());
         if self.is_inline() {
             let found = unpack(&self.inline).filter(|it| span.contains(it.0));
-            page.extend(found.map(|it| (self.inline.slice_ref(it.0), self.inline.slice_ref(it.1))));
-            page.reverse();
-        } else {
-            rest = span.behind(&element_record(self.shape.id, &[]));
+            page = RecordPage::within(&self.inline, found.map(|(key, element, _)| (key, element)));
+        } else if count > 0 {
+            rest = span.behind(&element_key(self.shape.id, &[]));
         }
         Walk {
             rest,
             reverse: false,
             page,
+            passed_count: 0,
             limit: if count == u64::MAX { 8 } else { count.min(128) as u32 },
             left: count,
         }
@@ -370,33 +368,55 @@ pub(super) struct Walk {
     /// Of record keys.
     rest: Span,
     reverse: bool,
-    /// The next element is the last one.
-    page: Entries,
+    page: RecordPage,
+    /// Of that page.
+    passed_count: usize,
     limit: u32,
     left: u64,
 }
 
 impl Walk {
-    /// The next key with its element.
+    /// Lends the next key with its element.
     #[inline]
+    pub fn lend(&mut self, draft: &mut Draft<'_>) -> Done<Option<(&[u8], &[u8])>> {
+        Ok(self.advance(draft)?.and_then(|index| self.page.get(index)))
+    }
+
+    /// The same for a caller that keeps them.
     pub fn next(&mut self, draft: &mut Draft<'_>) -> Done<Option<(Bytes, Bytes)>> {
-        if self.left == 0 {
+        Ok(self.advance(draft)?.and_then(|index| self.page.entry(index)))
+    }
+
+    /// Returns the index of the next element in its page.
+    #[inline]
+    fn advance(&mut self, draft: &mut Draft<'_>) -> Done<Option<usize>> {
+        if self.left == 0 || (self.passed_count == self.page.len() && !self.read_page(draft)?) {
             return Ok(None);
         }
-        while self.page.is_empty() && !self.rest.is_empty() {
-            self.page = draft.scan(&mut self.rest, self.reverse, self.limit)?;
-            self.page.reverse();
-            self.page.iter_mut().for_each(|(key, _)| bytes::Buf::advance(key, ELEMENT_PREFIX_BYTES));
-            self.limit = (self.limit * 4).min(PAGE_COUNT_MAX);
-        }
-        self.left -= 1;
+        (self.left, self.passed_count) = (self.left - 1, self.passed_count + 1);
         draft.charge(1)?;
-        Ok(self.page.pop())
+        Ok(Some(self.passed_count - 1))
     }
+
+    /// Returns whether there is another page with elements.
+    fn read_page(&mut self, draft: &mut Draft<'_>) -> Done<bool> {
+        let mut limit = self.left.min(self.limit.into()) as u32;
+        while !self.rest.is_empty() {
+            let page = draft.scan(&mut self.rest, self.reverse, limit)?;
+            limit = (limit * 4).min(PAGE_COUNT_MAX);
+            if !page.is_empty() {
+                (self.page, self.passed_count, self.limit) =
+                    (page.without_prefix(ELEMENT_PREFIX_BYTES), 0, limit);
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Passes so many elements. Returns how many there were.
     pub fn skip(&mut self, draft: &mut Draft<'_>, count: u64) -> Done<u64> {
         let mut passed = 0;
-        while passed < count && self.next(draft)?.is_some() {
+        while passed < count && self.advance(draft)?.is_some() {
             passed += 1;
         }
         Ok(passed)

@@ -130,9 +130,9 @@ fn get_all(run: &mut Run<'_, '_>, has_fields: bool, has_values: bool) -> Done {
     run.out.begin(if has_fields && has_values { Item::Map } else { Item::Array }, hash.length())?;
     hash.for_each(run.draft, |field, value| {
         if has_fields {
-            run.out.bulk(&field)?;
+            run.out.bulk(field)?;
         }
-        if has_values { run.out.bulk(&value) } else { Ok(()) }
+        if has_values { run.out.bulk(value) } else { Ok(()) }
     })
 }
 

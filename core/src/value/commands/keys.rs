@@ -1,6 +1,7 @@
 //! The commands on a key of any type: whether it is there, when it ends, and under which name.
 
 use super::available::{Available, read};
+use super::chunks::split;
 use super::definition::Effect::{Adds, Reads, Removes};
 use super::definition::{Definition, Split, basic};
 use super::key_spec::{CREATE, INSPECT, OVERWRITE, READ, REMOVE, TAKE, UPDATE};
@@ -9,7 +10,7 @@ use super::lifetime::Unit::{self, AtMillis, AtSeconds, Millis, Seconds};
 use super::response::Item;
 use super::run::{Args, Done, Fail, Run, SYNTAX, integer};
 use super::whole::{copy_of, restore};
-use crate::value::{Draft, Entry, Expiry, Held, Kind, Stop};
+use crate::value::{Draft, Entry, Expiry, Held, Kind, REWRITTEN_BYTES_MAX, Stop};
 use crate::version::ExpireWhen;
 use alloc::{format, string::String};
 
@@ -129,7 +130,16 @@ pub(super) fn change_end(
     let Some(held) = held.filter(|held| when.allows(held.ends_ms, expiry.at_ms(held.ends_ms))) else {
         return Ok(false);
     };
-    draft.write(entry.ending(expiry), Some((held.kind, held.bytes, expiry.at_ms(held.ends_ms))))?;
+    let (entry, ends_ms) = (entry.ending(expiry), expiry.at_ms(held.ends_ms));
+    let stays = is_live && ends_ms.is_none_or(|ends_ms| ends_ms > draft.now_ms());
+    if stays && held.kind == Kind::String && held.bytes.len() > REWRITTEN_BYTES_MAX {
+        // A session gets a new end with each visit. From now on that writes only its key.
+        let mut chunks = split(draft, entry, &held.bytes)?;
+        chunks.ends_ms = ends_ms;
+        chunks.save(draft)?;
+    } else {
+        draft.write(entry, Some((held.kind, held.bytes, ends_ms)))?;
+    }
     Ok(is_live)
 }
 

@@ -66,8 +66,8 @@ impl List<'_> {
             return self.save(run.draft);
         }
         let mut walk = self.map.walk(self.span(), is_right, count);
-        while let Some((_, element)) = walk.next(run.draft)? {
-            run.out.bulk(&element)?;
+        while let Some((_, element)) = walk.lend(run.draft)? {
+            run.out.bulk(element)?;
         }
         if count == self.length() {
             self.map.clear()
@@ -160,8 +160,8 @@ fn range(run: &mut Run<'_, '_>) -> Done {
     let (first, count) = indexes(start, stop, list.length());
     run.out.begin(Item::Array, count)?;
     let mut walk = list.map.walk(list.span_from(run.draft, first)?, false, count);
-    while let Some((_, element)) = walk.next(run.draft)? {
-        run.out.bulk(&element)?;
+    while let Some((_, element)) = walk.lend(run.draft)? {
+        run.out.bulk(element)?;
     }
     Ok(())
 }
@@ -188,13 +188,13 @@ fn insert(run: &mut Run<'_, '_>) -> Done {
     let (is_after, new) = (run.args.choice(1, ["before", "after"])?, run.args.get(3));
     let mut list = List::open(run, 0)?;
     let (mut walk, mut before, mut index) = (list.map.walk(list.span(), false, u64::MAX), None, 0);
-    while let Some((key, element)) = walk.next(run.draft)? {
+    while let Some((key, element)) = walk.lend(run.draft)? {
         index += 1;
         if element != run.args.get(2) {
-            before = Some(position_of(&key));
+            before = Some(position_of(key));
             continue;
         }
-        match if is_after { Some(position_of(&key)) } else { before } {
+        match if is_after { Some(position_of(key)) } else { before } {
             None => list.push(run.draft, LEFT, new)?,
             Some(_) if is_after && index == list.length() => list.push(run.draft, RIGHT, new)?,
             Some(left) => list.insert(run.draft, index - u64::from(!is_after), left, new)?,
@@ -211,10 +211,10 @@ fn remove(run: &mut Run<'_, '_>) -> Done {
     let (mut walk, mut ranges) = (list.map.walk(list.span(), count < 0, u64::MAX), Vec::<Range<u64>>::new());
     while (count == 0 || removed < count.unsigned_abs())
         && passed < length
-        && let Some((key, element)) = walk.next(run.draft)?
+        && let Some((key, element)) = walk.lend(run.draft)?
     {
         if element == run.args.get(2) {
-            list.map.remove(run.draft, &key, element.len())?;
+            list.map.remove(run.draft, key, element.len())?;
             let start = ranges.pop_if(|last| last.end == passed).map_or(passed, |last| last.start);
             ranges.push(start..passed + 1);
             removed += 1;
@@ -261,7 +261,7 @@ fn find(run: &mut Run<'_, '_>) -> Done {
     let mut walk = list.map.walk(list.span(), rank < 0, if looked_max == 0 { u64::MAX } else { looked_max });
     let (place, mut looked, mut matches, mut found) = (count.map(|_| run.out.open(Item::Array)), 0, 0, 0);
     while (found == 0 || found != count.unwrap_or(1))
-        && let Some((_, element)) = walk.next(run.draft)?
+        && let Some((_, element)) = walk.lend(run.draft)?
     {
         looked += 1;
         matches += u64::from(element == args.get(1));

@@ -90,7 +90,7 @@ impl Query<'_> {
             if next.is_some() && read_count >= self.read_count {
                 return Ok((found, next));
             }
-            for (record_key, record) in draft.scan(&mut rest, false, limit)? {
+            for (record_key, record) in draft.scan(&mut rest, false, limit)?.entries() {
                 let (hash, key) = key_in(&record_key).ok_or(Stop::Unreadable)?;
                 if seen >= self.count && hash != last {
                     return Ok((found, Some(hash)));

@@ -67,9 +67,17 @@ pub(super) fn split((key, element): (Bytes, Bytes), head_bytes: usize) -> Done<(
     if key.len() <= head_bytes + NAME_BYTES_MAX {
         return Ok((key.slice(head_bytes.min(key.len())..), element));
     }
-    let mut r = Reader::new(&element);
-    let name = element.slice_ref(r.bytes().map_err(|_| Stop::Unreadable)?);
-    Ok((name, element.slice(r.offset()..)))
+    let (name, value) = split_lent(&key, &element, head_bytes)?;
+    Ok((element.slice_ref(name), element.slice_ref(value)))
+}
+
+#[inline]
+fn split_lent<'a>(key: &'a [u8], element: &'a [u8], head_bytes: usize) -> Done<(&'a [u8], &'a [u8])> {
+    if key.len() <= head_bytes + NAME_BYTES_MAX {
+        return Ok((&key[head_bytes.min(key.len())..], element));
+    }
+    let mut r = Reader::new(element);
+    Ok((r.bytes().map_err(|_| Stop::Unreadable)?, &element[r.offset()..]))
 }
 
 /// The same for an element of this file.
@@ -87,6 +95,12 @@ pub(super) struct Names(Walk);
 impl Names {
     pub fn next(&mut self, draft: &mut Draft<'_>) -> Done<Option<(Bytes, Bytes)>> {
         self.0.next(draft)?.map(name_in).transpose()
+    }
+
+    /// The same for a caller that only borrows them.
+    #[inline]
+    pub fn lend(&mut self, draft: &mut Draft<'_>) -> Done<Option<(&[u8], &[u8])>> {
+        self.0.lend(draft)?.map(|(key, element)| split_lent(key, element, HEAD_BYTES)).transpose()
     }
 }
 
@@ -142,10 +156,22 @@ impl Collection<'_> {
         }
         Ok(near)
     }
+
+    /// One of the neighbours behind a random hash.
     pub fn any(&self, draft: &mut Draft<'_>) -> Done<(Bytes, Bytes)> {
-        let near = self.neighbours(draft, NEIGHBOUR_COUNT)?;
-        Ok(draft.random().pick(&near).ok_or(Stop::Unreadable)?.clone())
+        let hash = draft.random().next_u64() as u32;
+        let mut before = draft.random().below(NEIGHBOUR_COUNT.min(self.length()).max(1));
+        // Behind the last hash it goes on with the first.
+        for from in [hash, 0] {
+            let mut walk = self.walk(hashes_from(from), false, before + 1);
+            before -= walk.skip(draft, before)?;
+            if let Some(element) = walk.next(draft)? {
+                return name_in(element);
+            }
+        }
+        Err(Stop::Unreadable.into())
     }
+
     /// Whether it is cheaper to read all elements than to look for so many.
     pub fn is_small_for(&self, count: u64) -> bool {
         self.length() <= count.saturating_add(16).saturating_mul(NEIGHBOUR_COUNT)
@@ -154,7 +180,7 @@ impl Collection<'_> {
     /// So many different elements by chance, or all.
     pub fn sample(&self, draft: &mut Draft<'_>, count: u64) -> Done<Entries> {
         if !self.is_small_for(count.min(SCATTERED_COUNT_MAX)) && count < self.length() / 2 {
-            return self.scattered(draft, count);
+            return if count == 1 { Ok(alloc::vec![self.any(draft)?]) } else { self.scattered(draft, count) };
         }
         let mut all = self.all(draft)?;
         while all.len() as u64 > count {

@@ -13,6 +13,7 @@ use crate::value::Kind::Set;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Range;
+use smallvec::SmallVec;
 
 pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("sadd", -3, &[INSERT], Adds, add).wants(Wants::Names(1)),
@@ -111,7 +112,7 @@ fn for_each_member(
     run: &mut Run<'_, '_>,
     operation: Operation,
     keys: Range<usize>,
-    visit: &mut dyn FnMut(&mut Run<'_, '_>, Bytes) -> Done<bool>,
+    visit: &mut dyn FnMut(&mut Run<'_, '_>, &[u8]) -> Done<bool>,
 ) -> Done {
     let (mut sets, mut named, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
     for at in keys.clone() {
@@ -128,19 +129,20 @@ fn for_each_member(
         sets.sort_by_key(Collection::length);
     }
     let walked = if operation == Operation::Union { sets.len() } else { sets.len().min(1) };
-    let ((walked, others), mut seen) = (sets.split_at(walked), BTreeSet::new());
+    let ((walked, others), mut seen) = (sets.split_at(walked), BTreeSet::<Vec<u8>>::new());
     for set in walked {
         let mut members = set.names();
-        'members: while let Some((member, _)) = members.next(run.draft)? {
+        'members: while let Some((member, _)) = members.lend(run.draft)? {
             for other in others {
-                if other.value_of(run.draft, &member)?.is_some() != (operation == Operation::Intersection) {
+                if other.value_of(run.draft, member)?.is_some() != (operation == Operation::Intersection) {
                     continue 'members;
                 }
             }
             if walked.len() > 1 {
-                if !seen.insert(member.clone()) {
+                if seen.contains(member) {
                     continue;
                 }
+                seen.insert(member.to_vec());
                 within_memory(&mut bytes, member.len())?;
             }
             if !visit(run, member)? {
@@ -155,7 +157,7 @@ fn members_of(run: &mut Run<'_, '_>, operation: Operation, keys: Range<usize>) -
     let (mut members, mut bytes) = (Vec::new(), 0);
     for_each_member(run, operation, keys, &mut |_, member| {
         within_memory(&mut bytes, member.len())?;
-        members.push(member);
+        members.push(Bytes::copy_from_slice(member));
         Ok(true)
     })?;
     Ok(members)
@@ -167,19 +169,18 @@ fn combine(run: &mut Run<'_, '_>, operation: Operation) -> Done {
     let (place, mut count, mut numbers) = (run.out.open(Item::Set), 0, Some(Vec::new()));
     for_each_member(run, operation, 0..run.args.len(), &mut |run, member| {
         count += 1;
-        match (&mut numbers, integer(&member)) {
-            (Some(numbers), Some(number)) if numbers.len() < SORTED_COUNT_MAX => {
-                numbers.push((number, member))
-            }
-            _ => {
-                numbers.take().iter().flatten().try_for_each(|(_, member)| run.out.bulk(member))?;
-                run.out.bulk(&member)?;
-            }
+        if let Some(numbers) = numbers.as_mut().filter(|numbers| numbers.len() < SORTED_COUNT_MAX)
+            && let Some(number) = integer(member)
+        {
+            numbers.push((number, SmallVec::<[u8; 20]>::from_slice(member)));
+            return Ok(true);
         }
+        numbers.take().iter().flatten().try_for_each(|(_, member)| run.out.bulk(member))?;
+        run.out.bulk(member)?;
         Ok(true)
     })?;
     let mut numbers = numbers.unwrap_or_default();
-    numbers.sort_unstable();
+    numbers.sort_unstable_by_key(|(number, _)| *number);
     numbers.iter().try_for_each(|(_, member)| run.out.bulk(member))?;
     run.out.close(place, count)
 }

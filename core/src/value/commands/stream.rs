@@ -19,7 +19,7 @@ use super::key_spec::{DELETE, INSERT, INSPECT, READ, UPDATE};
 use super::response::{Builder, Item};
 use super::run::{Args, Done, Fail, Run, SYNTAX, integer, length, timeout};
 use crate::base::Writer;
-use crate::value::{Draft, Kind, REMOVED_ONE_BY_ONE, Span, after};
+use crate::value::{Draft, Kind, REMOVED_ONE_BY_ONE, Span, Stop, after};
 use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
 use core::ops::Range;
@@ -85,10 +85,18 @@ pub(super) fn last_id(marks: Marks) -> Id {
     id_of(marks[LAST], marks[LAST + 1])
 }
 
+/// What changes when a stream gets an entry or loses a group. Deliveries and acknowledgements leave it as it is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct News {
+    last_id: Id,
+    /// Its number of groups.
+    pub group_count: u64,
+}
+
 impl Shape {
-    /// Of a stream: what changes when it gets an entry or loses a group. Deliveries and acknowledgements leave it as it is.
-    pub(crate) fn news(&self) -> [u64; 3] {
-        [LAST, LAST + 1, GROUP_COUNT].map(|mark| self.marks[mark])
+    /// Of a stream.
+    pub(crate) fn news(&self) -> News {
+        News { last_id: last_id(self.marks), group_count: self.marks[GROUP_COUNT] }
     }
 }
 
@@ -220,7 +228,7 @@ impl<'k> Stream<'k> {
     }
     /// Returns how many entries it has removed.
     fn trim(&mut self, draft: &mut Draft<'_>, trimming: &Trimming) -> Done<u64> {
-        let (length, all) = (self.0.length(), self.span(0, Id::MAX));
+        let length = self.0.length();
         let count = match trimming.threshold {
             Some(Threshold::Length(kept)) => length.saturating_sub(kept),
             Some(Threshold::Id(id @ 1..)) if id > self.mark(LAST) => length,
@@ -231,16 +239,22 @@ impl<'k> Stream<'k> {
         };
         let count = if trimming.limit > 0 { count.min(trimming.limit) } else { count };
         if count > 0 {
-            let last = id_in(&self.0.key_at(draft, all, length, count - 1)?);
+            let (all, mut last) = (self.span(0, Id::MAX), 0);
             if count > REMOVED_ONE_BY_ONE {
+                last = id_in(&self.0.key_at(draft, all, length, count - 1)?);
                 // The records of groups say nothing about the size of an entry.
                 let bytes = self.0.shape.bytes.saturating_sub(self.0.shape.marks[GROUP_BYTES]);
                 let share = u128::from(bytes) * u128::from(count) / u128::from(length);
                 self.0.drop_records(draft, &self.span(0, last), count, share as u64);
-                self.0.shape.length -= count;
             } else {
-                self.0.remove_span(draft, self.span(0, last), count)?;
+                let mut walk = self.0.walk(all, false, count);
+                for _ in 0..count {
+                    let (key, entry) = walk.lend(draft)?.ok_or(Stop::Unreadable)?;
+                    self.0.remove(draft, key, entry.len())?;
+                    last = id_in(key);
+                }
             }
+            self.0.shape.length -= count;
             self.count_removed(count);
             self.set_mark(FIRST, last.saturating_add(1));
         }
@@ -256,11 +270,11 @@ impl<'k> Stream<'k> {
         portion: &Portion,
     ) -> Done {
         let (place, mut walk, mut found) = (run.out.open(Item::Array), self.0.walk(span, reverse, count), 0);
-        while let Some((key, entry)) = walk.next(run.draft)? {
-            if found > 0 && portion.ends_before(run, entry_weight(id_in(&key), &entry)) {
+        while let Some((key, entry)) = walk.lend(run.draft)? {
+            if found > 0 && portion.ends_before(run, entry_weight(id_in(key), entry)) {
                 break;
             }
-            answer_entry(&mut run.out, id_in(&key), Some(&entry))?;
+            answer_entry(&mut run.out, id_in(key), Some(entry))?;
             found += 1;
         }
         run.out.close(place, found)

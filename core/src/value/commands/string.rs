@@ -230,8 +230,9 @@ fn new_lifetime(args: Args<'_>, now_ms: u64) -> Done<Option<Lifetime>> {
 
 fn get_and_expire(run: &mut Run<'_, '_>) -> Done {
     let Some(lifetime) = new_lifetime(run.args, run.draft.now_ms())? else { return get(run) };
-    let (expiry, entry) = (lifetime.in_step(run.draft)?, run.open_string(0)?);
-    run.out.value(entry.live.as_ref().map(|held| held.bytes.clone()))?;
+    let expiry = lifetime.in_step(run.draft)?;
+    get(run)?;
+    let entry = run.draft.find(run.args.get(0))?;
     change_end(run.draft, entry, expiry, ExpireWhen::Always).map(drop)
 }
 

@@ -11,10 +11,10 @@ mod searches;
 use super::collection::{Shape, unpack};
 use super::tree::{self, PAGE_MARK};
 use super::{Available, Call, Definition, Effect, Response, TABLES};
-use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Random, Reader, Writer};
+use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Random, Reader, RecordPage, Writer};
 use crate::value::{
-    Command, Draft, ELEMENT_PREFIX_BYTES, Entries, Expiry, Flushing, Held, Kind, REMOVED_ONE_BY_ONE, Records,
-    Span, Stop, Time, Totals, Version, Watch, WriteSet, element_in, field_end_record, key_in,
+    Command, Draft, ELEMENT_PREFIX_BYTES, Expiry, Flushing, Held, Kind, REMOVED_ONE_BY_ONE, Records, Span,
+    Stop, Time, Totals, Version, Watch, WriteSet, element_in, field_end_record, key_in,
 };
 use crate::version::ExpireWhen;
 use alloc::string::{String, ToString};
@@ -47,7 +47,7 @@ impl Records for Counting<'_> {
         self.1 += 1;
         Records::get(&mut self.0, record_key)
     }
-    fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
+    fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<RecordPage, Stop> {
         Records::scan(&mut self.0, span, reverse, limit).inspect(|entries| self.1 += entries.len())
     }
 }
@@ -422,7 +422,7 @@ fn look_at(call: &Call, partition: &Partition) {
     let mut bytes = Vec::new();
     call.encode(&mut Writer(&mut bytes));
     assert_eq!(Call::decode(&mut Reader::new(&bytes)).as_ref(), Ok(call));
-    partition.records.iter().take(4).for_each(|(_, record)| drop(call.wanted(record)));
+    partition.records.iter().take(4).for_each(|(_, record)| call.for_each_wanted(record, &mut |_| ()));
     match call.waiting() {
         Some(waiting) if waiting.kind == Kind::Stream => drop(call.after_ids(&[Bytes::from_static(b"1-1")])),
         Some(waiting) if waiting.key_count > 1 => {

@@ -49,9 +49,9 @@ pub(super) fn copy_of(draft: &mut Draft<'_>, key: &[u8]) -> Result<Option<Held>,
     let mut walk =
         Collection::of(entry, held.kind).map_err(stop_of)?.walk(everything(), false, shape.record_count);
     let mut inline = Vec::new();
-    while let Some((key, element)) = walk.next(draft).map_err(stop_of)? {
-        Writer(&mut inline).bytes(&key);
-        Writer(&mut inline).bytes(&element);
+    while let Some((key, element)) = walk.lend(draft).map_err(stop_of)? {
+        Writer(&mut inline).bytes(key);
+        Writer(&mut inline).bytes(element);
         if inline.len() as u64 > draft.step_bytes_max {
             return Err(Stop::TooLarge);
         }

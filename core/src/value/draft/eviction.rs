@@ -9,7 +9,7 @@ use crate::value::Span;
 use crate::value::layout::{
     BEHIND_ENDS, BEHIND_KEYS, End, Held, Indexed, end_in, end_record, key_in, key_record,
 };
-use alloc::vec;
+use alloc::vec::{self, Vec};
 use bytes::Bytes;
 
 /// Records of one scan.
@@ -58,7 +58,8 @@ impl KeyWalk {
     /// The next record key and record. It reads about `page_count` of them at once.
     fn advance(&mut self, draft: &mut Draft<'_>, page_count: u32) -> Result<Option<(Bytes, Bytes)>, Stop> {
         while self.is_between_pages() && !self.rest.is_empty() {
-            self.page = draft.scan(&mut self.rest, false, page_count)?.into_iter();
+            self.page =
+                draft.scan(&mut self.rest, false, page_count)?.entries().collect::<Vec<_>>().into_iter();
         }
         Ok(self.page.next())
     }
@@ -101,8 +102,8 @@ impl Draft<'_> {
         let from = end_record(self.latest.totals.first_end, b"");
         let (mut rest, mut spared) = (Span { from, to: Bytes::from_static(BEHIND_ENDS) }, 0);
         while self.latest.totals.expiring > spared && !rest.is_empty() {
-            for (record_key, record) in self.scan(&mut rest, reverse, PAGE_COUNT)? {
-                let (end, key) = end_in(&record_key).ok_or(Stop::Unreadable)?;
+            for (record_key, record) in self.scan(&mut rest, reverse, PAGE_COUNT)?.iter() {
+                let (end, key) = end_in(record_key).ok_or(Stop::Unreadable)?;
                 let set = &mut self.latest;
                 if spared == 0 && !reverse {
                     set.totals.first_end = end;
@@ -112,7 +113,7 @@ impl Draft<'_> {
                 } else if set.totals.bytes <= down_to || end.0 > through_ms || set.bytes > step_bytes_max {
                     return Ok(true);
                 } else {
-                    let stored = self.stored_of(key, Indexed::decode(&record).bytes)?;
+                    let stored = self.stored_of(key, Indexed::decode(record).bytes)?;
                     self.evict_key(end, key, stored)?;
                     if until.is_some_and(|until| self.budget.time() > until) {
                         return Ok(true);

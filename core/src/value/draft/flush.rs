@@ -82,7 +82,7 @@ impl Draft<'_> {
             }
             scan_count += 1;
             self.charge(u64::from(PAGE_COUNT) / 4)?;
-            for (record_key, record) in self.scan(&mut rest, false, PAGE_COUNT)? {
+            for (record_key, record) in self.scan(&mut rest, false, PAGE_COUNT)?.entries() {
                 self.charge(RECORD_UNITS)?;
                 let (hash, key) = key_in(&record_key).ok_or(Stop::Unreadable)?;
                 let held = Held::of_record(&record).map_err(|_| Stop::Unreadable)?;

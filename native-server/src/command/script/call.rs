@@ -76,6 +76,7 @@ fn call_of(script: &Script, keys: Vec<Bytes>, words: Vec<Bytes>) -> value::Scrip
         name: Bytes::copy_from_slice(script.name.as_bytes()),
         text: script.text.clone(),
         words,
+        only_reads: false,
     }
 }
 

@@ -5,7 +5,7 @@ use crate::data::journal::caller::Verdicts;
 use crate::data::store::JournalId;
 use crate::data::timing::IN_PLACE_TIME;
 use crate::lsm::TOUCH_COUNT;
-use crate::value::{Draft, Stop, Transaction, Verdict};
+use crate::value::{Draft, Interpreter, Stop, Transaction, Verdict};
 
 /// Loads the records of a batch into the processor's caches, so that their misses overlap.
 pub fn prefetch(cx: &mut Context, id: JournalId, transactions: &[Transaction]) {
@@ -17,14 +17,22 @@ pub fn prefetch(cx: &mut Context, id: JournalId, transactions: &[Transaction]) {
 /// Runs transactions in their order, until one is stopped or they have used up their room or their time.
 /// Returns at least one verdict. If the last one is a stop, the draft must not be applied.
 #[inline]
-pub fn run(transactions: &[Transaction], draft: &mut Draft<'_>) -> Verdicts {
+pub fn run(
+    transactions: &[Transaction],
+    draft: &mut Draft<'_>,
+    interpreter: Option<&mut dyn Interpreter>,
+) -> Verdicts {
     match transactions {
-        [only] => [only.run(draft, None)].into(),
-        _ => run_several(transactions, draft),
+        [only] => [only.run(draft, interpreter)].into(),
+        _ => run_several(transactions, draft, interpreter),
     }
 }
 
-fn run_several(transactions: &[Transaction], draft: &mut Draft<'_>) -> Verdicts {
+fn run_several(
+    transactions: &[Transaction],
+    draft: &mut Draft<'_>,
+    mut interpreter: Option<&mut dyn Interpreter>,
+) -> Verdicts {
     let (mut verdicts, mut answer_bytes) = (Verdicts::with_capacity(transactions.len()), 0);
     let ends_at = draft.budget.time() + IN_PLACE_TIME;
     for transaction in transactions {
@@ -39,7 +47,8 @@ fn run_several(transactions: &[Transaction], draft: &mut Draft<'_>) -> Verdicts 
         if writes {
             draft.begin();
         }
-        let verdict = transaction.run(draft, None);
+        let verdict =
+            transaction.run(draft, interpreter.as_mut().map(|it| &mut **it as &mut dyn Interpreter));
         if writes {
             draft.end(true);
         }

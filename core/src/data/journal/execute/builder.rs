@@ -65,6 +65,8 @@ pub struct StepBuilder {
     transaction_count: usize,
     /// What the meter showed at its first transaction.
     began_at: Option<Micros>,
+    /// A transaction was left to another step, because it would have waited for the disk.
+    has_missed: bool,
 }
 
 /// Chooses the reads of a request whose answers the step does not store. A read cannot run again once a later
@@ -131,6 +133,7 @@ impl StepBuilder {
             full_bytes: FULL_BYTES,
             transaction_count: 0,
             began_at: None,
+            has_missed: false,
         }
     }
 
@@ -254,12 +257,17 @@ impl StepBuilder {
             Verdict::Stopped(Stop::TooLong) if !has_budget && is_abandoned() => {
                 Some(Verdict::Stopped(Stop::Abandoned))
             }
-            Verdict::Stopped(Stop::TooLong) if !has_budget => {
+            Verdict::Stopped(stop @ (Stop::TooLong | Stop::NotInMemory)) if !has_budget => {
+                self.has_missed = stop == Stop::NotInMemory;
                 draft.end(false);
                 None
             }
             verdict => Some(verdict),
         }
+    }
+
+    pub fn has_missed(&self) -> bool {
+        self.has_missed
     }
 
     pub fn finish(self, draft: Draft<'_>, has_swept: bool) -> Built {

@@ -5,7 +5,7 @@
 //! A job whose leader was displaced, or whose request was given back, stops and has done nothing.
 
 use super::builder::{Built, RequestName, Work};
-use super::records::{Access, Disk, Misses, Source};
+use super::records::{Access, Disk, Source, Unindexed};
 use super::{Executor, Tools};
 use crate::base::Micros;
 use crate::data::context::Context;
@@ -88,13 +88,13 @@ struct Locked<'a, 'l>(&'a mut Lock<'l>);
 impl Access for Locked<'_, '_> {
     const IS_JOB: bool = true;
 
-    fn with<T>(&mut self, work: impl FnOnce(&mut Context, &mut Misses) -> T) -> Result<T, Stop> {
+    fn with<T>(&mut self, work: impl FnOnce(&mut Context, &mut Unindexed) -> T) -> Result<T, Stop> {
         let (mut work, mut result) = (Some(work), None);
         (self.0)(&mut |loan| {
             result = work
                 .take()
                 .filter(|_| loan.work.is_some())
-                .map(|work| work(loan.cx, &mut loan.executor.misses));
+                .map(|work| work(loan.cx, &mut loan.executor.unindexed));
         });
         result.ok_or(Stop::Abandoned)
     }
@@ -120,7 +120,7 @@ pub fn run_job(job: StepJob, lock: &mut Lock<'_>, tools: Tools<'_>) -> Micros {
     });
     let Some((mut builder, request, room_bytes)) = begun else { return Micros(0) };
     let mut disk = Disk::new(tools.tables);
-    let mut source = Source::new(Locked(&mut *lock), id, Some(&mut disk));
+    let mut source = Source::new(Locked(&mut *lock), id, Some(&mut disk), &|_| true);
     let mut draft = builder.draft(&mut source, tools.meter);
     let is_taken = builder.take(Work { request: &request, room_bytes }, &mut draft, tools.interpreter);
     let (charged, mut built) =

@@ -1,31 +1,29 @@
 //! Reads records ahead of the transactions that need them, so that the shard's thread need not wait for the
 //! disk.
 //!
-//! A command names its keys, and often its elements. The pages of a tree show only one after the other. So
-//! while transactions keep missing memory, each is tried beforehand, and the first record that it misses is
-//! read.
+//! A command names its keys, and often its elements. Those are loaded when it arrives. Ranges, the pages of a
+//! tree and the other keys of a script show only while it runs. It stops at the first one that would wait for
+//! the disk. Then all transactions of its request get a *trial*, whose changes are dropped, and what they have
+//! missed is loaded side by side.
 
 use super::builder::RequestName;
-use super::records::Misses;
-use super::setting::Setting;
+use super::records::{Missed, read_id};
 use crate::base::BTreeSet;
 use crate::data::context::Context;
-use crate::data::journal::upkeep::Quotas;
 use crate::data::pending::{Continuations, PartId, Token};
-use crate::data::store::{JournalId, Store};
+use crate::data::store::JournalId;
 use crate::data::transport::DiskWait;
 use crate::message::OpId;
-use crate::value::{Entries, Records, Span, Stop, Transaction};
+use crate::value::Transaction;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use core::cell::RefCell;
 
 /// Most keys of a request that are read ahead. A request with more becomes a job, which reads the others
 /// itself.
 const LOADED_COUNT_MAX: usize = 4_096;
-/// How often records are read ahead of one transaction: its key, a name, and two levels each for the old and
-/// the new score.
-pub const LOAD_COUNT_MAX: u8 = 6;
+/// How often records are read ahead of one request. That is enough for a key, a name, and three levels each for
+/// the old and the new score. After that a request waits for the disk in place, and soon becomes a job.
+const ROUND_COUNT_MAX: u8 = 8;
 
 /// Who waits for a record.
 #[derive(Debug, Clone, Copy)]
@@ -34,52 +32,69 @@ pub enum Loading {
     Read(OpId),
 }
 
+/// What is read ahead of one request, or of one reader.
+#[derive(Debug, Clone)]
+pub struct Loads {
+    /// Counts the reads that are under way.
+    missing_count: u32,
+    rounds_left: u8,
+    /// The ids of all its reads. None is loaded twice, because the caches may not take it.
+    loaded: BTreeSet<u64>,
+    /// A command that chooses by chance has to choose the same in each run.
+    seed: u64,
+}
+
+impl Loads {
+    #[inline]
+    pub fn new(cx: &mut Context) -> Loads {
+        let seed = cx.draft_seeds.next_u64();
+        Loads { missing_count: 0, rounds_left: ROUND_COUNT_MAX, loaded: BTreeSet::new(), seed }
+    }
+
+    pub fn is_loading(&self) -> bool {
+        self.missing_count > 0
+    }
+
+    /// Whether nothing more is read ahead.
+    pub fn is_over(&self) -> bool {
+        self.rounds_left == 0
+    }
+
+    pub fn end(&mut self) {
+        self.rounds_left = 0;
+    }
+
+    /// Notes that a read has ended. Returns whether that was the last one.
+    pub fn on_loaded(&mut self) -> bool {
+        self.missing_count = self.missing_count.saturating_sub(1);
+        self.missing_count == 0
+    }
+
+    /// Whether a transaction may wait in place for the read of that id.
+    pub(super) fn may_wait_for(&self, id: u64) -> bool {
+        self.is_over() || self.loaded.contains(&id)
+    }
+
+    pub(super) fn seed(&self) -> u64 {
+        self.seed
+    }
+
+    /// Counts a read, unless it was made before.
+    fn add(&mut self, id: u64) -> bool {
+        let is_new = self.loaded.insert(id);
+        self.missing_count += u32::from(is_new);
+        is_new
+    }
+
+    fn end_round(&mut self, cx: &mut Context) {
+        self.rounds_left -= u8::from(self.is_loading());
+        cx.transport.begin_waits(DiskWait::Read, self.missing_count);
+    }
+}
+
 /// The records that are being read.
 #[derive(Debug, Clone)]
 pub struct Loader(Continuations<Loading>);
-
-/// The records that are in memory. It lists the others that were looked up.
-struct Trial<'a> {
-    store: &'a mut Store,
-    id: JournalId,
-    missed: Vec<Bytes>,
-}
-
-impl Records for Trial<'_> {
-    fn get(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop> {
-        self.store.record(self.id, record_key).map_err(|_| {
-            self.missed.push(Bytes::copy_from_slice(record_key));
-            Stop::NotInMemory
-        })
-    }
-
-    fn scan(&mut self, _: &mut Span, _: bool, _: u32) -> Result<Entries, Stop> {
-        Err(Stop::NotInMemory)
-    }
-}
-
-/// Returns the record keys at which commands on collections stop. All commands together have the time of one.
-fn first_misses(
-    cx: &mut Context,
-    quotas: &Quotas,
-    id: JournalId,
-    transactions: &[Transaction],
-) -> Vec<Bytes> {
-    let mut calls =
-        transactions.iter().flat_map(Transaction::calls).filter(|it| !it.definition.is_basic).peekable();
-    if calls.peek().is_none() {
-        return Vec::new();
-    }
-    let (setting, mut trial) =
-        (Setting::of(cx, quotas, id), Trial { store: &mut cx.store, id, missed: Vec::new() });
-    let mut draft = setting.draft(&mut trial, setting.last().name, None);
-    for call in calls.take(LOADED_COUNT_MAX) {
-        draft.begin();
-        let _ = call.run(&mut draft);
-        draft.end(false);
-    }
-    trial.missed
-}
 
 impl Loader {
     pub fn new() -> Loader {
@@ -92,48 +107,69 @@ impl Loader {
     }
 
     /// Has the records of transactions read that memory does not know: their keys, and once a key is known
-    /// the elements that a command names. Returns how many those are.
-    pub fn load(
+    /// the elements that a command names.
+    pub fn load_named(
         &mut self,
         cx: &mut Context,
-        (quotas, misses): (&Quotas, &mut Misses),
         id: JournalId,
         transactions: &[Transaction],
-        user: Loading,
-    ) -> u32 {
-        // A key is waited for once, however many commands name it.
-        let missed = RefCell::new(BTreeSet::new());
-        let mut read = |cx: &mut Context, engine_key: Bytes| {
-            cx.store.read(&engine_key).unwrap_or_else(|miss| {
-                if missed.borrow_mut().insert(engine_key.clone()) {
-                    cx.read_later(&engine_key, miss, self.0.add(user));
-                }
-                None
-            })
-        };
+        (loads, user): (&mut Loads, Loading),
+    ) {
+        if loads.is_over() {
+            return;
+        }
         let keys = transactions.iter().flat_map(|transaction| {
             let named = transaction.commands.iter().flat_map(|command| {
                 command.keys().enumerate().map(|(at, key)| (key, command.call().filter(|_| at == 0)))
             });
             transaction.watched.iter().map(|(key, _)| (key, None)).chain(named)
         });
-        let mut room = LOADED_COUNT_MAX;
+        let (mut room, engine_key) = (LOADED_COUNT_MAX, &mut Vec::new());
         for (key, call) in keys.take(LOADED_COUNT_MAX) {
-            let record = read(cx, cx.store.engine_key_of(id, key));
+            cx.store.set_engine_key_of(engine_key, id, key);
+            let record = self.read(cx, engine_key, (loads, user));
             if let Some((call, record)) = call.zip(record).filter(|_| room > 0) {
-                let wanted = call.wanted(&record);
-                room = room.saturating_sub(wanted.len());
-                wanted.iter().for_each(|element| drop(read(cx, cx.store.record_key(id, element))));
+                call.for_each_wanted(&record, &mut |element| {
+                    room = room.saturating_sub(1);
+                    cx.store.set_record_key(engine_key, id, element);
+                    self.read(cx, engine_key, (loads, user));
+                });
             }
         }
-        if missed.borrow().is_empty() && misses.is_cold(cx.now().mono) {
-            for record_key in first_misses(cx, quotas, id, transactions) {
-                misses.note_cold(cx.now().mono);
-                read(cx, cx.store.record_key(id, &record_key));
+        loads.end_round(cx);
+    }
+
+    /// Has read what a trial has missed.
+    pub fn load_missed(
+        &mut self,
+        cx: &mut Context,
+        missed: Vec<Missed>,
+        (loads, user): (&mut Loads, Loading),
+    ) {
+        for miss in missed {
+            match miss {
+                Missed::Record(read) => drop(self.read(cx, read.key(), (loads, user))),
+                Missed::Range(scan) if loads.add(read_id(&scan.range().from, &scan.range().to)) => {
+                    cx.store.load_page(&mut cx.out, scan, self.0.add(user))
+                }
+                Missed::Range(_) => {}
             }
         }
-        let count = missed.borrow().len() as u32;
-        cx.transport.begin_waits(DiskWait::Read, count);
-        count
+        loads.end_round(cx);
+    }
+
+    /// Returns a record that is in memory, and has any other one read.
+    fn read(
+        &mut self,
+        cx: &mut Context,
+        engine_key: &[u8],
+        (loads, user): (&mut Loads, Loading),
+    ) -> Option<Bytes> {
+        cx.store.read(engine_key).unwrap_or_else(|miss| {
+            if loads.add(read_id(engine_key, &[])) {
+                cx.read_later(&Bytes::copy_from_slice(engine_key), miss, self.0.add(user));
+            }
+            None
+        })
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! On the shard's own thread a transaction has [`IN_PLACE_TIME`]. One that takes longer is rolled back. If it
 //! was the first of its step, a `job` makes the step on another thread, with the transaction's whole budget.
-//! A later one begins the next step.
+//! A later one begins the next step. One that would wait for the disk is rolled back too, and runs again
+//! after `loading`.
 
 mod batch;
 mod builder;
@@ -14,8 +15,7 @@ mod setting;
 pub use batch::{prefetch, stop_in};
 pub use builder::{Built, REMEMBERED_COUNT_MAX, RequestName, Work, step_of};
 pub use job::{Loan, job_in, journal_of, run_job};
-pub use loading::{LOAD_COUNT_MAX, Loading};
-pub use records::Disk;
+pub use loading::{Loading, Loads};
 
 use super::caller::Verdicts;
 use super::paxos::purpose_of;
@@ -31,9 +31,10 @@ use crate::message::{Ballot, OpId, StepId};
 use crate::value::{Interpreter, Meter, Stop, Totals, Transaction, Version, WriteSet};
 use builder::StepBuilder;
 use bytes::Bytes;
+use core::cell::Cell;
 use job::Jobs;
 use loading::Loader;
-use records::{Misses, Source};
+use records::{Disk, Source, Unindexed};
 use setting::Setting;
 
 /// What the driver lends for making steps.
@@ -46,6 +47,27 @@ pub struct Tools<'a> {
     pub meter: Option<&'a mut dyn Meter>,
 }
 
+/// The same for transactions that run one after the other while their journal does not change.
+pub struct RunTools<'a> {
+    disk: Disk<'a>,
+    interpreter: &'a mut dyn Interpreter,
+    pub meter: Option<&'a mut dyn Meter>,
+}
+
+impl<'a> RunTools<'a> {
+    pub fn of(tools: &'a mut Tools<'_>) -> RunTools<'a> {
+        let meter = tools.meter.as_deref_mut().map(|meter| meter as &mut dyn Meter);
+        RunTools { disk: Disk::new(tools.tables), interpreter: tools.interpreter, meter }
+    }
+}
+
+/// Why no step was made. Its first transaction is to run again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NotBuilt {
+    NeedsJob,
+    NeedsTrial,
+}
+
 /// Whether the driver should do its other work first.
 pub fn is_turn_over(meter: &mut Option<&mut dyn Meter>) -> bool {
     meter.as_mut().is_some_and(|meter| meter.time() >= TURN_TIME)
@@ -54,7 +76,7 @@ pub fn is_turn_over(meter: &mut Option<&mut dyn Meter>) -> bool {
 #[derive(Debug, Clone)]
 pub struct Executor {
     quotas: Quotas,
-    misses: Misses,
+    unindexed: Unindexed,
     loader: Loader,
     jobs: Jobs,
     /// The latest expiry of a key that a step of this shard has removed, in Unix milliseconds.
@@ -63,20 +85,41 @@ pub struct Executor {
 
 impl Executor {
     pub fn new() -> Executor {
-        let (quotas, misses, jobs) = Default::default();
-        Executor { quotas, misses, loader: Loader::new(), jobs, removed_end_ms: 0 }
+        let (quotas, unindexed, jobs) = Default::default();
+        Executor { quotas, unindexed, loader: Loader::new(), jobs, removed_end_ms: 0 }
     }
 
-    /// Has the records read that the transactions need and memory lacks. Returns how many those are. Each
-    /// then comes back through [`Executor::on_read`].
+    /// Has the records read that the transactions name and memory lacks. Each then comes back through
+    /// [`Executor::on_read`].
     pub fn load(
         &mut self,
         cx: &mut Context,
         id: JournalId,
         transactions: &[Transaction],
-        user: Loading,
-    ) -> u32 {
-        self.loader.load(cx, (&self.quotas, &mut self.misses), id, transactions, user)
+        user: (&mut Loads, Loading),
+    ) {
+        self.loader.load_named(cx, id, transactions, user);
+    }
+
+    /// The same for what they miss in a trial. All of them together have the time of one.
+    pub fn try_out(
+        &mut self,
+        cx: &mut Context,
+        (id, transactions): (JournalId, &[Transaction]),
+        (loads, user): (&mut Loads, Loading),
+        tools: &mut RunTools<'_>,
+    ) {
+        if loads.is_over() {
+            return;
+        }
+        let (setting, may_wait_for) = (Setting::of(cx, &self.quotas, id), |id| loads.may_wait_for(id));
+        let mut source =
+            Source::new((&mut *cx, &mut self.unindexed), id, Some(&mut tools.disk), &may_wait_for);
+        let mut draft = setting.draft(&mut source, setting.last().name, tools.meter.as_deref_mut());
+        draft.seed = loads.seed();
+        let _ = transactions.iter().try_for_each(|it| it.try_out(&mut draft, tools.interpreter));
+        let missed = source.into_missed();
+        self.loader.load_missed(cx, missed, (loads, user));
     }
 
     /// Returns the request or the read that was waiting for this record. The record is in a cache now.
@@ -84,22 +127,27 @@ impl Executor {
         self.loader.on_read(cx, token)
     }
 
-    /// Runs reads outside a step. Without `disk` they stop at a record that is not in memory. Returns their
-    /// verdicts, and their time in Unix milliseconds.
+    /// Runs reads outside a step. They stop at a record that would wait for the disk, and without `tools` at
+    /// any that is not in memory. Returns their verdicts, and their time in Unix milliseconds.
     pub fn read(
         &mut self,
         cx: &mut Context,
-        id: JournalId,
-        transactions: &[Transaction],
-        disk: Option<&mut Disk<'_>>,
-        meter: Option<&mut (dyn Meter + '_)>,
+        (id, transactions): (JournalId, &[Transaction]),
+        loads: &Loads,
+        tools: Option<&mut RunTools<'_>>,
     ) -> (Verdicts, u64) {
         prefetch(cx, id, transactions);
-        let setting = Setting::of(cx, &self.quotas, id);
-        let mut source = Source::new((cx, &mut self.misses), id, disk);
+        let (disk, interpreter, meter) = match tools {
+            Some(RunTools { disk, interpreter, meter }) => {
+                (Some(disk), Some(&mut **interpreter as &mut dyn Interpreter), meter.as_deref_mut())
+            }
+            None => (None, None, None),
+        };
+        let (setting, may_wait_for) = (Setting::of(cx, &self.quotas, id), |id| loads.may_wait_for(id));
+        let mut source = Source::new((cx, &mut self.unindexed), id, disk, &may_wait_for);
         let mut draft = setting.draft(&mut source, setting.last().name, meter);
-        draft.only_reads = true;
-        let mut verdicts = batch::run(transactions, &mut draft);
+        (draft.only_reads, draft.seed) = (true, loads.seed());
+        let mut verdicts = batch::run(transactions, &mut draft, interpreter);
         if verdicts.len() > 1 && stop_in(&verdicts) == Some(Stop::TooLong) {
             verdicts.pop(); // Its client asks again, and the reads before it need not wait for a job.
         }
@@ -119,17 +167,17 @@ impl Executor {
         on_applied: impl FnOnce(&mut Context, &WriteSet, StepId),
     ) -> Option<(Verdicts, u64)> {
         let setting = Setting::of(cx, &self.quotas, id);
-        let mut source = Source::new((&mut *cx, &mut self.misses), id, None);
+        let mut source = Source::new((&mut *cx, &mut self.unindexed), id, None, &|_| false);
         let mut draft = setting.draft(&mut source, name, None);
         draft.version = version;
-        let verdicts = batch::run(transactions, &mut draft);
+        let verdicts = batch::run(transactions, &mut draft, None);
         // A watch may name the step that removes its expired key.
         let needs_changes = may_write || draft.ends_step;
         let (time_ms, set) = (draft.now_ms(), draft.finish());
         if stop_in(&verdicts).is_some() {
             return None;
         }
-        if !(set.changes.is_empty() && set.removed.is_empty()) {
+        if !set.is_empty() {
             match cx.store.apply_alone(id, name, &set, purpose_of(set.adds, set.freed_bytes)) {
                 Ok(()) => {
                     on_applied(cx, &set, setting.last());
@@ -145,30 +193,38 @@ impl Executor {
     }
 
     /// Makes the next step under `name`: first the `chores`, then as many of the requests as it has room and
-    /// time for. With `is_followed` the change feed is wanted. Returns `None` if the first transaction needs
-    /// a job.
+    /// time for. With `is_followed` the change feed is wanted.
     pub fn build<'r>(
         &mut self,
         cx: &mut Context,
         (id, name, is_followed): (JournalId, Ballot, bool),
-        requests: impl ExactSizeIterator<Item = Work<'r>>,
+        requests: impl ExactSizeIterator<Item = (Work<'r>, &'r Loads)>,
         chores: &mut Chores,
         tools: &mut Tools<'_>,
-    ) -> Option<Built> {
+    ) -> Result<Built, NotBuilt> {
         let (mut builder, is_empty) = (self.builder(cx, id, name, is_followed, false), requests.len() == 0);
         let mut sweep = chores.begin_step(cx, id, tools.tables);
-        let mut disk = Disk::new(tools.tables);
-        let mut source = Source::new((&mut *cx, &mut self.misses), id, Some(&mut disk));
+        let (mut disk, running) = (Disk::new(tools.tables), Cell::new(None::<&Loads>));
+        // A sweep has had its keys read, and goes on however slow the disk is.
+        let may_wait_for = |id| running.get().is_none_or(|loads| loads.may_wait_for(id));
+        let mut source = Source::new((&mut *cx, &mut self.unindexed), id, Some(&mut disk), &may_wait_for);
         let mut draft = builder.draft(&mut source, tools.meter.as_deref_mut());
         chores.run(&mut draft, sweep.as_mut());
-        let taken = requests.take_while(|work| builder.take(*work, &mut draft, tools.interpreter)).count();
+        let take = |(work, loads): &(Work<'r>, &'r Loads)| {
+            running.set(Some(loads));
+            draft.seed = loads.seed();
+            builder.take(*work, &mut draft, tools.interpreter)
+        };
+        let taken = requests.take_while(take).count();
         chores.keep_hand(&draft);
-        let built =
-            (taken > 0 || sweep.is_some() || is_empty).then(|| builder.finish(draft, sweep.is_some()));
+        if taken == 0 && sweep.is_none() && !is_empty {
+            return Err(if builder.has_missed() { NotBuilt::NeedsTrial } else { NotBuilt::NeedsJob });
+        }
+        let built = builder.finish(draft, sweep.is_some());
         if let Some(sweep) = sweep {
             sweep.finish(cx, id);
         }
-        built
+        Ok(built)
     }
 
     fn builder(
@@ -236,6 +292,6 @@ impl Executor {
 
     /// Takes a key whose tree a transaction has found incomplete.
     pub fn take_unindexed(&mut self) -> Option<(JournalId, Bytes)> {
-        self.misses.take_unindexed()
+        self.unindexed.pop_front()
     }
 }

@@ -1,14 +1,15 @@
 //! The applied records of a journal, as a transaction reads them: on the shard's own thread, or from a job.
 
-use crate::base::{BTreeMap, Micros};
+use crate::base::{BTreeMap, RecordPage, checksum, checksum_seeded};
 use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::store::JournalId;
-use crate::data::timing::COLD_FOR;
-use crate::lsm;
-use crate::value::{Entries, Position, Records, Span, Stop};
-use alloc::collections::VecDeque;
-use bytes::Bytes;
+use crate::data::store::key::RECORD_PREFIX_BYTES;
+use crate::lsm::{self, CacheShards};
+use crate::storage::Storage;
+use crate::value::{Position, Records, Span, Stop};
+use alloc::{collections::VecDeque, vec::Vec};
+use bytes::{Buf, Bytes};
 
 /// The caches may not take a record of this size, and reading it again would cost more than a command.
 const LARGE_BYTES: usize = 16 << 10;
@@ -19,27 +20,18 @@ const READ_UNITS: u64 = 1_000;
 /// Most keys that wait for their trees.
 const UNINDEXED_COUNT_MAX: usize = 64;
 
-/// What transactions have lately found missing.
-#[derive(Debug, Clone, Default)]
-pub struct Misses {
-    /// Until then transactions are expected to miss memory, because one has.
-    cold_until: Micros,
-    /// Some keys whose trees are incomplete.
-    unindexed: VecDeque<(JournalId, Bytes)>,
+/// Some keys whose trees transactions have found incomplete.
+pub type Unindexed = VecDeque<(JournalId, Bytes)>;
+
+/// A read that would have waited for the disk.
+pub enum Missed {
+    Record(lsm::TableRead),
+    Range(lsm::Scan),
 }
 
-impl Misses {
-    pub fn note_cold(&mut self, now: Micros) {
-        self.cold_until = now + COLD_FOR;
-    }
-
-    pub fn is_cold(&self, now: Micros) -> bool {
-        now < self.cold_until
-    }
-
-    pub fn take_unindexed(&mut self) -> Option<(JournalId, Bytes)> {
-        self.unindexed.pop_front()
-    }
+/// Names the read of a range of engine keys, or of one key with an empty `to`.
+pub fn read_id(from: &[u8], to: &[u8]) -> u64 {
+    checksum_seeded(from, checksum(to))
 }
 
 /// The way to a shard's state.
@@ -48,18 +40,21 @@ pub trait Access {
     const IS_JOB: bool;
     /// Does a short piece of work. It fails if the journal's records have changed since the transaction
     /// began.
-    fn with<T>(&mut self, work: impl FnOnce(&mut Context, &mut Misses) -> T) -> Result<T, Stop>;
-    /// Reads tables. A shard that goes on meanwhile can tell that its disk hangs.
-    fn wait_for<T>(&mut self, read: impl FnOnce() -> T) -> T {
-        read()
-    }
+    fn with<T>(&mut self, work: impl FnOnce(&mut Context, &mut Unindexed) -> T) -> Result<T, Stop>;
+    /// Waits for the disk. A shard that goes on meanwhile can tell that its disk hangs.
+    fn wait_for<T>(&mut self, read: impl FnOnce() -> T) -> T;
 }
 
-impl Access for (&mut Context, &mut Misses) {
+impl Access for (&mut Context, &mut Unindexed) {
     const IS_JOB: bool = false;
     #[inline]
-    fn with<T>(&mut self, work: impl FnOnce(&mut Context, &mut Misses) -> T) -> Result<T, Stop> {
+    fn with<T>(&mut self, work: impl FnOnce(&mut Context, &mut Unindexed) -> T) -> Result<T, Stop> {
         Ok(work(self.0, self.1))
+    }
+
+    fn wait_for<T>(&mut self, read: impl FnOnce() -> T) -> T {
+        self.0.counters.reads_in_place += 1;
+        read()
     }
 }
 
@@ -90,68 +85,113 @@ pub struct Source<'a, 't, A> {
     shard: A,
     id: JournalId,
     disk: Option<&'a mut Disk<'t>>,
+    /// Says of a [`read_id`] whether that read may wait for the disk.
+    may_wait_for: &'a dyn Fn(u64) -> bool,
+    /// The reads that might not. Each has stopped its command.
+    missed: Vec<Missed>,
     units: u64,
 }
 
 impl<'a, 't, A: Access> Source<'a, 't, A> {
     /// Without `disk` it has only what is in memory.
     #[inline]
-    pub fn new(shard: A, id: JournalId, disk: Option<&'a mut Disk<'t>>) -> Source<'a, 't, A> {
-        Source { shard, id, disk, units: 0 }
+    pub fn new(
+        shard: A,
+        id: JournalId,
+        disk: Option<&'a mut Disk<'t>>,
+        may_wait_for: &'a dyn Fn(u64) -> bool,
+    ) -> Source<'a, 't, A> {
+        Source { shard, id, disk, may_wait_for, missed: Vec::new(), units: 0 }
     }
 
-    fn unreadable(&mut self, error: lsm::Error) -> Stop {
-        self.shard.with(|cx, _| cx.store.on_unreadable(&mut cx.out, error)).err().unwrap_or(Stop::Unreadable)
+    pub fn into_missed(self) -> Vec<Missed> {
+        self.missed
+    }
+
+    /// Does a read of tables. Returns `None` if it has to be made again.
+    fn read<T>(
+        &mut self,
+        (from, to): (&[u8], &[u8]),
+        read: impl Fn(&dyn Storage, &dyn CacheShards) -> Result<T, lsm::Error>,
+        missed: impl FnOnce() -> Missed,
+    ) -> Result<Option<T>, Stop> {
+        let tables = &mut *self.disk.as_deref_mut().ok_or(Stop::NotInMemory)?.tables;
+        let result = match tables.at_once(&read) {
+            Some(result) => result,
+            None if (self.may_wait_for)(read_id(from, to)) => self.shard.wait_for(|| tables.wait_for(read)),
+            None => {
+                self.missed.push(missed());
+                return Err(Stop::NotInMemory);
+            }
+        };
+        match result {
+            Ok(found) => Ok(Some(found)),
+            // A compaction has replaced its tables. Only a job can wait until the shard has heard of that.
+            Err(lsm::Error::Superseded) if A::IS_JOB => Ok(None),
+            Err(lsm::Error::Superseded) => Err(Stop::TooLong),
+            Err(error) => {
+                self.shard.with(|cx, _| cx.store.on_unreadable(&mut cx.out, error))?;
+                Err(Stop::Unreadable)
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn get_from_tables(
+        &mut self,
+        record_key: &[u8],
+        read: &lsm::TableRead,
+    ) -> Result<Option<Option<Bytes>>, Stop> {
+        if let Some(record) = self.disk.as_ref().and_then(|disk| disk.kept.get(record_key)) {
+            return Ok(Some(Some(record.clone())));
+        }
+        self.units += READ_UNITS;
+        let run = |storage: &dyn Storage, cache: &dyn CacheShards| read.run_shared(storage, cache).result;
+        let found = self.read((read.key(), &[]), run, || Missed::Record(read.clone()))?;
+        if let (Some(Some(record)), Some(disk)) = (&found, &mut self.disk) {
+            if record.len() >= LARGE_BYTES {
+                disk.keep(record_key, record);
+            }
+            self.shard.with(|cx, _| cx.store.remember(read, record))?;
+        }
+        Ok(found)
     }
 }
 
 impl<A: Access> Records for Source<'_, '_, A> {
     fn get(&mut self, record_key: &[u8]) -> Result<Option<Bytes>, Stop> {
         loop {
-            let miss = match self.shard.with(|cx, _| cx.store.record(self.id, record_key))? {
+            let read = match self.shard.with(|cx, _| cx.store.record(self.id, record_key))? {
                 Ok(found) => return Ok(found),
-                Err(miss) => miss,
+                Err(miss) => miss.into_read().ok_or(Stop::NotInMemory)?,
             };
-            let (disk, read) = self.disk.as_deref_mut().zip(miss.into_read()).ok_or(Stop::NotInMemory)?;
-            if let Some(record) = disk.kept.get(record_key) {
-                return Ok(Some(record.clone()));
+            if let Some(found) = self.get_from_tables(record_key, &read)? {
+                return Ok(found);
             }
-            self.units += READ_UNITS;
-            let found = match self.shard.wait_for(|| disk.tables.read(&read)).result {
-                Ok(found) => found,
-                // A compaction has replaced its tables. Only a job can wait until the shard has heard of
-                // that.
-                Err(lsm::Error::Superseded) if A::IS_JOB => continue,
-                Err(lsm::Error::Superseded) => return Err(Stop::TooLong),
-                Err(error) => return Err(self.unreadable(error)),
-            };
-            found
-                .iter()
-                .filter(|it| it.len() >= LARGE_BYTES)
-                .for_each(|record| disk.keep(record_key, record));
-            self.shard.with(|cx, misses| {
-                cx.counters.reads_in_place += u64::from(!A::IS_JOB);
-                misses.note_cold(cx.now().mono);
-                found.iter().for_each(|record| cx.store.remember(&read, record));
-            })?;
-            return Ok(found);
         }
     }
 
-    fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<Entries, Stop> {
-        let disk = self.disk.as_deref_mut().ok_or(Stop::NotInMemory)?;
-        let Some(scan) = self.shard.with(|cx, _| cx.store.begin_scan(self.id, span, reverse, limit))? else {
-            *span = Span::default();
-            return Ok(Entries::new());
+    fn scan(&mut self, span: &mut Span, reverse: bool, limit: u32) -> Result<RecordPage, Stop> {
+        let page = match self.shard.with(|cx, _| cx.store.records_in(self.id, span, reverse, limit))? {
+            Ok(page) => page,
+            Err(scan) => {
+                let (range, missed) = (scan.range(), || Missed::Range(scan.clone()));
+                let run = |storage: &dyn Storage, cache: &dyn CacheShards| scan.run_lending(storage, cache);
+                let Some(page) = self.read((&range.from, &range.to), run, missed)? else {
+                    return Ok(RecordPage::default());
+                };
+                self.shard.with(|cx, _| cx.store.remember_range(&page))?;
+                page
+            }
         };
-        let entries;
-        (entries, *span) = match self.shard.wait_for(|| disk.tables.scan(&scan.scan)) {
-            Ok(page) => self.shard.with(|cx, _| cx.store.end_scan(scan, page))?,
-            Err(lsm::Error::Superseded) if A::IS_JOB => return Ok(Entries::new()),
-            Err(lsm::Error::Superseded) => return Err(Stop::TooLong),
-            Err(error) => return Err(self.unreadable(error)),
-        };
-        Ok(entries)
+        match page.end {
+            None => *span = Span::default(),
+            Some(mut end) => {
+                end.advance(RECORD_PREFIX_BYTES);
+                *if reverse { &mut span.to } else { &mut span.from } = end;
+            }
+        }
+        Ok(page.records.without_prefix(RECORD_PREFIX_BYTES))
     }
 
     fn may_be_deleted(&mut self, hash: u32, since: Position) -> Result<bool, Stop> {
@@ -161,7 +201,7 @@ impl<A: Access> Records for Source<'_, '_, A> {
     }
 
     fn ask_for_index(&mut self, key: &[u8]) {
-        let _ = self.shard.with(|_, Misses { unindexed, .. }| {
+        let _ = self.shard.with(|_, unindexed| {
             if unindexed.len() < UNINDEXED_COUNT_MAX
                 && unindexed.iter().all(|it| it.0 != self.id || it.1 != key)
             {

@@ -340,6 +340,10 @@ impl Inbox {
         self.journals.get(id).map_or(&[], |requests| &requests.waiting)
     }
 
+    pub fn waiting_mut(&mut self, id: JournalId) -> &mut [Pending] {
+        &mut self.journals.get_mut(id).waiting
+    }
+
     /// Whether it still has to answer that operation of a peer.
     pub fn holds(&self, from: ReplyTo) -> bool {
         let Some(Requests { waiting, proposed, .. }) = self.journals.get(from.id) else { return false };

@@ -2,7 +2,7 @@
 
 use crate::base::{Bug, MemberId, Micros};
 use crate::data::context::Context;
-use crate::data::journal::execute::{Executor, LOAD_COUNT_MAX, Loading, RequestName, Work};
+use crate::data::journal::execute::{Executor, Loading, Loads, RequestName, RunTools, Work};
 use crate::data::journal::paxos::{LeaderStatus, ReplyTo};
 use crate::data::journal::responder::Responder;
 use crate::data::timing::{CLOCKS_AWAITED_FOR, NUDGED_FOR, REQUEST_KEPT_MIN, REQUEST_LATE_MAX, wait_max};
@@ -19,10 +19,9 @@ pub struct Pending {
     deadline: Micros,
     /// It is kept for this long after its node was last heard.
     patience: Micros,
-    /// Counts its records that are still being read from the disk.
-    missing_count: u32,
-    /// How often further records may be read after these.
-    loads_left: u8,
+    loads: Loads,
+    /// It would have waited for the disk, and no trial has got through since.
+    needs_trial: bool,
     /// It is or was in a step whose outcome is not known.
     may_be_done: bool,
     /// It was given back, while its step may still be voted on.
@@ -35,7 +34,7 @@ pub struct Pending {
 impl Pending {
     /// Also returns whether the request is still in time. A copy that sat in the socket of a paused process
     /// must not come back as news.
-    pub fn new(cx: &Context, from: ReplyTo, request: Box<Request>) -> (Pending, bool) {
+    pub fn new(cx: &mut Context, from: ReplyTo, request: Box<Request>) -> (Pending, bool) {
         let (age_ms, lifetime_ms) = (cx.age_ms(from.member, request.stamp), u64::from(request.lifetime_ms));
         let (now, left) = (cx.now().mono, Micros::from_millis(lifetime_ms.saturating_sub(age_ms)));
         let pending = Pending {
@@ -45,8 +44,8 @@ impl Pending {
             // Its node may have renewed it while it was on its way.
             deadline: now + left.max(Micros::from_millis(lifetime_ms).min(REQUEST_KEPT_MIN)),
             patience: left.max(REQUEST_KEPT_MIN),
-            missing_count: 0,
-            loads_left: LOAD_COUNT_MAX - 1,
+            loads: Loads::new(cx),
+            needs_trial: false,
             may_be_done: false,
             is_declined: false,
             room_bytes: u64::MAX,
@@ -78,19 +77,38 @@ impl Pending {
         self.is_declined
     }
 
-    /// Has the records read that its transactions need.
+    pub fn loads(&self) -> &Loads {
+        &self.loads
+    }
+
+    /// Has the records read that its transactions name.
     pub fn load(&mut self, cx: &mut Context, executor: &mut Executor) {
-        let (id, name) = (self.from.id, self.name());
-        self.missing_count = executor.load(cx, id, &self.request.transactions, Loading::Request(id, name));
+        let (id, user) = (self.from.id, Loading::Request(self.from.id, self.name()));
+        executor.load(cx, id, &self.request.transactions, (&mut self.loads, user));
     }
 
     /// Notes that a record has been read. It may show which elements are needed next.
     pub fn on_loaded(&mut self, cx: &mut Context, executor: &mut Executor) {
-        self.missing_count = self.missing_count.saturating_sub(1);
-        let wants_elements = || self.request.transactions.iter().any(Transaction::wants_elements);
-        if self.missing_count == 0 && self.loads_left > 0 && wants_elements() {
-            self.loads_left -= 1;
+        if self.loads.on_loaded() && self.request.transactions.iter().any(Transaction::wants_elements) {
             self.load(cx, executor);
+        }
+    }
+
+    /// Its first transaction would have waited for the disk. If no trial finds out for what, it may.
+    pub fn on_missed(&mut self, cx: &mut Context, executor: &mut Executor, tools: &mut RunTools<'_>) {
+        self.needs_trial = true;
+        self.try_out(cx, executor, tools);
+        if !self.loads.is_loading() {
+            self.loads.end();
+        }
+    }
+
+    /// Gives it a trial, if one is due.
+    pub fn try_out(&mut self, cx: &mut Context, executor: &mut Executor, tools: &mut RunTools<'_>) {
+        if self.needs_trial && !self.loads.is_loading() {
+            let (id, user) = (self.from.id, Loading::Request(self.from.id, self.name()));
+            executor.try_out(cx, (id, &self.request.transactions), (&mut self.loads, user), tools);
+            self.needs_trial = self.loads.is_loading();
         }
     }
 
@@ -100,7 +118,7 @@ impl Pending {
         let waits_for_clocks = lacks_time
             && now < self.came_at + CLOCKS_AWAITED_FOR
             && self.request.transactions.iter().any(|it| it.commands.iter().any(needs_time));
-        self.missing_count == 0 && !waits_for_clocks
+        !self.loads.is_loading() && !waits_for_clocks
     }
 
     /// Notes that its step goes to the acceptors.

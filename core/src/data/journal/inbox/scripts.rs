@@ -12,10 +12,11 @@ const SHORT_BYTES: usize = 256;
 /// With more bytes of texts a shard forgets them all.
 const KEPT_BYTES_MAX: usize = 8 << 20;
 
-/// The scripts that a request carries, each once: `all`, or the short ones.
+/// The scripts that a request carries, each once: `all`, or the short ones. One that only reads has its text
+/// with it.
 pub fn texts_of(transactions: &[Transaction], all: bool) -> Vec<(Bytes, Bytes)> {
     let mut texts = BTreeMap::new();
-    for script in transactions.iter().flat_map(Transaction::scripts) {
+    for script in transactions.iter().flat_map(Transaction::scripts).filter(|script| !script.only_reads) {
         if (all || script.text.len() <= SHORT_BYTES) && !texts.contains_key(&script.name) {
             texts.insert(script.name.clone(), script.text.clone());
         }
@@ -33,13 +34,16 @@ pub struct Scripts {
 impl Scripts {
     /// Gives each script of a request its text. `false` if one is not known.
     pub fn resolve(&mut self, request: &mut Request) -> bool {
-        let lacks_text = |script: &Script| script.text.is_empty() && !script.name.is_empty();
+        let lacks_text =
+            |script: &Script| script.text.is_empty() && !script.name.is_empty() && !script.only_reads;
         if !request.transactions.iter().flat_map(Transaction::scripts).any(lacks_text) {
             return true;
         }
         let sent: BTreeMap<Bytes, Bytes> = core::mem::take(&mut request.scripts).into_iter().collect();
         for command in Arc::make_mut(&mut request.transactions).iter_mut().flat_map(|it| &mut it.commands) {
-            if let Command::Script(script) = command {
+            if let Command::Script(script) = command
+                && !script.only_reads
+            {
                 let Some(text) = sent.get(&script.name).or_else(|| self.kept.get(&script.name)) else {
                     return false;
                 };

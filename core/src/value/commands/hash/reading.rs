@@ -16,7 +16,7 @@ const SCANNED_PER_LOOKUP: u64 = 8;
 const RANK_COUNT_MAX: u64 = 512;
 
 /// Takes a name and its value.
-type Visit<'v> = &'v mut dyn FnMut(Bytes, Bytes) -> Done;
+type Visit<'v> = &'v mut dyn FnMut(&[u8], &[u8]) -> Done;
 
 /// Goes through all stored fields in the order of their hashes. So a cursor misses no field that gains or loses its end meanwhile.
 pub struct ByHash {
@@ -60,9 +60,9 @@ impl Fields<'_> {
     }
     /// Visits all fields that have not expired.
     #[inline]
-    pub fn for_each(&self, draft: &mut Draft<'_>, mut visit: impl FnMut(Bytes, Bytes) -> Done) -> Done {
+    pub fn for_each(&self, draft: &mut Draft<'_>, mut visit: impl FnMut(&[u8], &[u8]) -> Done) -> Done {
         let mut lasting = self.map.names();
-        while let Some((name, value)) = lasting.next(draft)? {
+        while let Some((name, value)) = lasting.lend(draft)? {
             visit(name, value)?;
         }
         if self.live_ranks.is_empty() { Ok(()) } else { self.for_each_expiring(draft, &mut visit) }
@@ -77,7 +77,7 @@ impl Fields<'_> {
         let mut walk = self.map.walk_unordered(Span::new(&[EXPIRING], &[EXPIRING + 1]), end);
         while let Some((name, field)) = walk.next(draft)?.map(Field::of).transpose()? {
             if !self.has_expired(field.ends_ms) {
-                visit(name, field.value)?;
+                visit(&name, &field.value)?;
             }
         }
         Ok(())
@@ -87,7 +87,7 @@ impl Fields<'_> {
         for ordered in self.ordered(draft, ranks)? {
             let element = self.map.get(draft, &ordered.key)?.ok_or(Stop::Unreadable)?;
             let (name, field) = Field::of((ordered.key, element))?;
-            visit(name, field.value)?;
+            visit(&name, &field.value)?;
         }
         Ok(())
     }
@@ -101,8 +101,10 @@ impl Fields<'_> {
             return self.map.sample(draft, count);
         }
         let (mut found, mut bytes, length) = (Vec::new(), 0, self.length());
-        let mut keep = |name: Bytes, value: Bytes| {
-            within_memory(&mut bytes, name.len() + value.len()).map(|()| found.push((name, value)))
+        let mut keep = |name: &[u8], value: &[u8]| {
+            within_memory(&mut bytes, name.len() + value.len())?;
+            found.push((Bytes::copy_from_slice(name), Bytes::copy_from_slice(value)));
+            Ok(())
         };
         if self.map.is_inline() || count >= length / 2 {
             self.for_each(draft, &mut keep)?;

@@ -1,9 +1,9 @@
 //! Removals of many keys: the limits of a flush by name, and a sweep that is stopped.
 
 use super::{FLUSHING, Partition, command_of};
-use crate::base::{BTreeMap, Micros};
+use crate::base::{BTreeMap, Micros, RecordPage};
 use crate::value::{
-    BEHIND_ELEMENTS, Draft, Entries, Eviction, Flushing, Kind, Records, Span, Stop, Sweeping, Time, is_flush,
+    BEHIND_ELEMENTS, Draft, Eviction, Flushing, Kind, Records, Span, Stop, Sweeping, Time, is_flush,
 };
 use alloc::format;
 use bytes::Bytes;
@@ -46,7 +46,7 @@ impl Records for Stopping<'_> {
         Records::get(&mut self.0, record_key)
     }
 
-    fn scan(&mut self, span: &mut Span, reverse: bool, _: u32) -> Result<Entries, Stop> {
+    fn scan(&mut self, span: &mut Span, reverse: bool, _: u32) -> Result<RecordPage, Stop> {
         self.1 = self.1.checked_sub(1).ok_or(Stop::TooLong)?;
         Records::scan(&mut self.0, span, reverse, 10)
     }
