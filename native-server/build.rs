@@ -31,7 +31,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .objects(objects)
         .opt_level_str(&opt_level)
         .warnings(false)
-        // `mlua` comes after this library on the linker's command line, so the linker cannot know yet what is needed.
+        // `mlua-sys` follows this library on the linker's command line, so the linker cannot know yet what is needed.
         .link_lib_modifier("+whole-archive")
         .try_compile("lua")?;
     Ok(())

@@ -70,7 +70,11 @@ async fn report(admin: &Admin) -> Option<ClockReport> {
         let mut all = ClockReport { node, is_open: false, time_ms, trusted_ms: time_ms, expired_keys: 0 };
         for (shard, tables) in shards.into_iter().flatten() {
             // A scan fails if a compaction has replaced its tables. The count is a lower bound anyway.
-            let pages = shard.scans.iter().filter_map(|scan| Tables::scan(&mut &*tables, scan).ok());
+            let tables: &mut dyn Tables = &mut &*tables;
+            let pages = shard
+                .scans
+                .iter()
+                .filter_map(|it| tables.wait_for(|files, cache| it.run_shared(files, cache)).ok());
             all.expired_keys += shard.key_count + pages.map(|page| page.entries.len() as u64).sum::<u64>();
             (all.is_open, all.trusted_ms) = (true, all.trusted_ms.min(shard.trusted_ms));
         }

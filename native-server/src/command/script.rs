@@ -1,16 +1,18 @@
 //! Runs Lua scripts, for the shards and for the client's node.
 //!
 //! Read `call` first, which carries out the commands of a script. `lua` is the interpreter, `library` has the functions that scripts can
-//! use, and `local` runs the scripts that need no journal.
+//! use, and `local` runs the scripts that need no journal. `stack` has all unsafe code.
 
 mod call;
 mod local;
 mod scripts;
 
+mod commands;
 mod convert;
 mod library;
 mod limits;
 mod lua;
+mod stack;
 mod value;
 
 pub use call::{Invocation, Lua, compilation_of};

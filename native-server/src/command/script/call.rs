@@ -1,5 +1,6 @@
 //! The interpreter that the server lends to its shards: runs a call of a script, and carries out the commands of that on a draft.
 
+use super::commands::{Intent, Word};
 use super::limits::{MEMORY_MAX, interrupt};
 use super::value::Value;
 use super::{Script, Scripts, lua};
@@ -15,7 +16,7 @@ use crate::command::table::{Spec, Verb, find};
 use crate::command::time;
 use crate::pubsub::{Channels, Publication};
 use crate::resp::{Args, OwnedArgs, Protocol, Replies};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::command::{begin_answer, gated_call, listing_call};
 use kvorum_core::data::{Refusal, call_from_script};
@@ -66,7 +67,9 @@ impl Invocation<'_> {
             | flag(self.user.is_some(), IS_RESTRICTED);
         let head = [&[flags], self.user.unwrap_or_default().as_bytes()].concat();
         let words = [head.into()].into_iter().chain(arguments.iter().map(Bytes::copy_from_slice));
-        call_of(self.script, keys, words.collect())
+        // A node of protocol 5 cannot decode a script that only reads, so it gets one for a step.
+        let only_reads = self.is_read_only && self.has_protocol_6;
+        value::Script { only_reads, ..call_of(self.script, keys, words.collect()) }
     }
 }
 
@@ -141,10 +144,11 @@ impl Lua<'_> {
             has_protocol_6: flags & HAS_PROTOCOL_6 != 0,
             publications,
             published_bytes: 0,
+            words: BytesMut::new(),
         };
         let answer = lua::run(&script, (&call.keys, arguments), limits, &mut |words, intent| match intent {
-            lua::Intent::Run => commands.answer(words),
-            lua::Intent::CheckRights => commands.check_rights(&words),
+            Intent::Run => commands.answer(words),
+            Intent::CheckRights => commands.check_rights(words),
         });
         let answer = commands.stop.map_or(answer, Err)?;
         if commands.has_used_other_key { refused(UNDECLARED) } else { Ok((answer, true)) }
@@ -185,6 +189,8 @@ struct Commands<'a, 'd> {
     /// They go out when the step is done.
     publications: &'a mut Vec<Publication>,
     published_bytes: usize,
+    /// The arguments of calls are copied here.
+    words: BytesMut,
 }
 
 impl Commands<'_, '_> {
@@ -197,7 +203,7 @@ impl Commands<'_, '_> {
         })
     }
     /// `redis.acl_check_cmd`.
-    fn check_rights(&self, words: &[Bytes]) -> Response {
+    fn check_rights(&self, words: &[Word<'_>]) -> Response {
         let Some(spec) = find(&words[0]) else {
             return Response::error("ERR Invalid command passed to redis.acl_check_cmd()");
         };
@@ -207,10 +213,12 @@ impl Commands<'_, '_> {
         )
     }
     /// Carries out a `redis.call`. It has at least one word.
-    fn answer(&mut self, words: Vec<Bytes>) -> Response {
+    fn answer(&mut self, words: &[Word<'_>]) -> Response {
         self.run(words).unwrap_or_else(|error| Response::error(&format!("{} {}", error.code, error.message)))
     }
-    fn run(&mut self, mut words: Vec<Bytes>) -> Result<Response, CommandError> {
+    fn run(&mut self, words: &[Word<'_>]) -> Result<Response, CommandError> {
+        // After `redis.pcall` a script runs some more instructions before it notices.
+        self.unless_stopped(self.stop.map_or(Ok(()), Err))?;
         let unknown =
             || unsupported(&words[0]).unwrap_or_else(|| "Unknown Redis command called from script".into());
         let spec = find(&words[0]).ok_or_else(|| err(unknown()))?;
@@ -228,8 +236,8 @@ impl Commands<'_, '_> {
             return Err(err("Wrong number of args calling Redis command from script"));
         }
         if let Some(row) = command.definition {
-            words.remove(0);
-            return self.call(Call::with(row, words));
+            let call = Call::new_in(&mut self.words, row, words[1..].iter().map(|word| &word[..]));
+            return self.call(call);
         }
         match (spec.verb, &words[1..]) {
             _ if publishes => self.publish(spec, args().as_args()),
@@ -257,7 +265,7 @@ impl Commands<'_, '_> {
                 })
             }
             (Verb::Ping, []) => Ok(Response::of(&[Item::Status(b"PONG")])),
-            (Verb::Ping | Verb::Echo, [word]) => Ok(Response::Value(word.clone())),
+            (Verb::Ping | Verb::Echo, [word]) => Ok(Response::Value(Bytes::copy_from_slice(word))),
             _ if let Some(call) = listing_call(args().as_args()) => self.call(call),
             _ if self.has_protocol_6
                 && let Some(call) = gated_call(args().as_args()) =>
@@ -294,7 +302,7 @@ impl Commands<'_, '_> {
         Ok(Response::Ok)
     }
 
-    fn info(&self, sections: &[Bytes]) -> Result<Response, CommandError> {
+    fn info(&self, sections: &[Word<'_>]) -> Result<Response, CommandError> {
         if !matches!(sections, [section] if is(section, "server")) {
             return Err(err(format!("{NOT_ALLOWED}: 'info' has only one section here; use INFO server")));
         }

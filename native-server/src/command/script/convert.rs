@@ -1,92 +1,108 @@
 //! Converts between values of Lua and of the Redis protocol, as Redis does.
 
-use super::limits::{is_late, within_limits};
+use super::limits::count_work;
+use super::stack::{Frame, Result, Table, Value as LuaValue};
 use super::value::Value;
 use crate::resp::{Protocol, double_text};
-use bytes::Bytes;
 use kvorum_core::command::in_protocol;
 use kvorum_core::value::{Item, Response};
-use mlua::{Lua, LuaString, Table, Value as LuaValue};
+use std::borrow::Cow;
 
-/// Room for the arguments of a usual command.
-const WORDS_BYTES: usize = 256;
 /// Deepest nesting of what a script returns.
 const DEPTH_MAX: usize = 100;
 /// Most bytes of what a script returns.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
-pub const ANSWER_TOO_LONG: &str = "ERR the answer of the script is too long";
+pub const ANSWER_TOO_LONG: &str = "the answer of the script is too long";
+/// Lua writes a number with so many digits.
+const DIGIT_COUNT: usize = 14;
 
-/// The first `count` values of a table as the arguments of `redis.call`; `None` if there are none, or one is neither a string nor a number.
-pub fn words_of(arguments: &Table, count: usize) -> mlua::Result<Option<Vec<Bytes>>> {
-    let (mut all, mut lengths) = (Vec::with_capacity(WORDS_BYTES), Vec::with_capacity(count));
-    for place in 1..=count {
-        let start = all.len();
-        match arguments.raw_get(place)? {
-            LuaValue::String(text) => all.extend_from_slice(&text.as_bytes()),
-            LuaValue::Integer(number) => all.extend_from_slice(number.to_string().as_bytes()),
-            LuaValue::Number(number) => all.extend_from_slice(double_text(number).as_bytes()),
-            _ => return Ok(None),
-        }
-        lengths.push(all.len() - start);
-        // One long text may be given many times.
-        if all.len() > WORDS_BYTES || place == count {
-            within_limits(all.len())?;
-        }
+/// Returns a string, or a number as Lua writes it.
+#[inline]
+pub fn text_of(value: LuaValue<'_>) -> Option<Cow<'_, [u8]>> {
+    match value {
+        LuaValue::String(text) => Some(text.into()),
+        LuaValue::Number(number) => Some(number_text(number, DIGIT_COUNT).into_bytes().into()),
+        _ => None,
     }
-    let mut all = Bytes::from(all);
-    Ok((count > 0).then(|| lengths.into_iter().map(|length| all.split_to(length)).collect()))
 }
 
-/// The answer of a command, for a script that has chosen `protocol`.
-pub fn to_lua(lua: &Lua, response: &Response, protocol: Protocol) -> mlua::Result<LuaValue> {
-    next_value(lua, &mut response.items().filter_map(|item| in_protocol(item, protocol)), protocol)
+/// A number as C writes it with `%.*g`.
+pub fn number_text(number: f64, digits: usize) -> String {
+    if !number.is_finite() {
+        return number.to_string().to_lowercase();
+    }
+    let digits = digits.max(1);
+    let trimmed = |text: &str| match text.contains('.') {
+        true => text.trim_end_matches('0').trim_end_matches('.').to_owned(),
+        false => text.to_owned(),
+    };
+    let scientific = format!("{number:.*e}", digits - 1);
+    let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
+    let exponent: i32 = exponent.parse().unwrap_or_default();
+    if (-4..digits as i32).contains(&exponent) {
+        return trimmed(&format!("{number:.*}", (digits as i32 - 1 - exponent) as usize));
+    }
+    format!("{}e{exponent:+03}", trimmed(mantissa))
+}
+
+/// Pushes the answer of a command, for a script that has chosen `protocol`.
+#[inline]
+pub fn push_response(frame: &Frame, response: &Response, protocol: Protocol) -> Result {
+    count_work(response.byte_count())?;
+    push_next(frame, &mut response.items().filter_map(|item| in_protocol(item, protocol)), protocol)
 }
 
 /// Takes an item, with its parts if it is an aggregate.
-fn next_value<'a>(
-    lua: &Lua,
-    items: &mut impl Iterator<Item = Item<'a>>,
-    protocol: Protocol,
-) -> mlua::Result<LuaValue> {
-    let text = |bytes: &[u8]| lua.create_string(bytes).map(LuaValue::String);
-    let field = |name: &str, value: LuaValue| lua.create_table_from([(name, value)]).map(LuaValue::Table);
-    let (item, mut next) = (items.next(), || next_value(lua, items, protocol));
+fn push_next<'a>(frame: &Frame, items: &mut impl Iterator<Item = Item<'a>>, protocol: Protocol) -> Result {
+    let (item, mut next) = (items.next(), || push_next(frame, items, protocol));
+    let field = |name, value| push_field(frame, name, || frame.push(value));
     match item {
-        Some(Item::Integer(number)) => Ok(LuaValue::Number(number as f64)),
-        Some(Item::Bulk(bytes)) => text(bytes),
-        Some(Item::Ok) => field("ok", text(b"OK")?),
-        Some(Item::Status(status)) => field("ok", text(status)?),
-        Some(Item::Error(error)) => field("err", text(error)?),
+        Some(Item::Integer(number)) => frame.push(LuaValue::Number(number as f64)),
+        Some(Item::Bulk(bytes)) => frame.push(LuaValue::String(bytes)),
+        Some(Item::Ok) => field("ok", LuaValue::String(b"OK")),
+        Some(Item::Status(status)) => field("ok", LuaValue::String(status)),
+        Some(Item::Error(error)) => field("err", LuaValue::String(error)),
         Some(Item::Double(bits)) => field("double", LuaValue::Number(f64::from_bits(bits))),
-        Some(Item::DoubleText(bits)) => text(double_text(f64::from_bits(bits)).as_bytes()),
+        Some(Item::DoubleText(bits)) => {
+            frame.push(LuaValue::String(double_text(f64::from_bits(bits)).as_bytes()))
+        }
         Some(Item::Decimal(digits)) => {
             field("double", String::from_utf8_lossy(digits).parse().map_or(LuaValue::Nil, LuaValue::Number))
         }
         Some(Item::Array(count)) => {
-            let table = lua.create_table()?;
-            (1..=count).try_for_each(|index| table.raw_set(index, next()?))?;
-            Ok(LuaValue::Table(table))
+            // In RESP3 it may have holes, and then its length depends on how it has grown.
+            frame.push_table(if protocol == Protocol::V2 { count as usize } else { 0 }, 0)?;
+            (1..=count as usize).try_for_each(|place| next().and_then(|()| frame.set_place(place)))
         }
-        Some(Item::Map(count)) => {
-            let table = lua.create_table()?;
-            (0..count).try_for_each(|_| table.raw_set(next()?, next()?))?;
-            field("map", LuaValue::Table(table))
-        }
-        Some(Item::Set(count)) => {
-            let table = lua.create_table()?;
-            (0..count).try_for_each(|_| table.raw_set(next()?, true))?;
-            field("set", LuaValue::Table(table))
-        }
+        Some(Item::Map(count)) => push_field(frame, "map", || {
+            frame.push_table(0, 0)?;
+            (0..count).try_for_each(|_| next().and_then(|()| next()).and_then(|()| frame.set_field()))
+        }),
+        Some(Item::Set(count)) => push_field(frame, "set", || {
+            frame.push_table(0, 0)?;
+            (0..count).try_for_each(|_| {
+                next()?;
+                frame.push(LuaValue::Boolean(true))?;
+                frame.set_field()
+            })
+        }),
         // Null. No protocol has the other items.
-        _ if protocol == Protocol::V3 => Ok(LuaValue::Nil),
-        _ => Ok(LuaValue::Boolean(false)),
+        _ if protocol == Protocol::V3 => frame.push(LuaValue::Nil),
+        _ => frame.push(LuaValue::Boolean(false)),
     }
 }
 
+/// Pushes a table with one field, whose value `push` pushes.
+fn push_field(frame: &Frame, name: &str, push: impl FnOnce() -> Result) -> Result {
+    frame.push_table(0, 1)?;
+    frame.push(LuaValue::String(name.as_bytes()))?;
+    push()?;
+    frame.set_field()
+}
+
 /// What a script returns that has chosen `protocol`.
-pub fn answer_of(value: &LuaValue, protocol: Protocol) -> Value {
-    let mut answer = AnswerBuilder { protocol, room_bytes: ANSWER_BYTES_MAX };
-    answer.value(value, DEPTH_MAX).unwrap_or_else(|why| Value::Error(why.into()))
+pub fn answer_of(value: LuaValue<'_>, protocol: Protocol) -> Result<Value> {
+    AnswerBuilder { protocol, room_bytes: ANSWER_BYTES_MAX }.value(value, DEPTH_MAX)
 }
 
 struct AnswerBuilder {
@@ -95,91 +111,114 @@ struct AnswerBuilder {
     room_bytes: usize,
 }
 
-type Built<T> = Result<T, &'static str>;
+fn field<T>(
+    table: Table<'_>,
+    name: &str,
+    read: impl FnOnce(LuaValue<'_>) -> Result<Option<T>>,
+) -> Result<Option<T>> {
+    table.get(LuaValue::String(name.as_bytes()), read)
+}
+
+/// The same for a field that counts only if it is a table.
+fn inner<T>(
+    table: Table<'_>,
+    name: &str,
+    read: impl FnOnce(Table<'_>) -> Result<Option<T>>,
+) -> Result<Option<T>> {
+    field(table, name, |value| if let LuaValue::Table(inner) = value { read(inner) } else { Ok(None) })
+}
 
 impl AnswerBuilder {
-    fn take_room(&mut self, bytes: usize) -> Built<()> {
-        self.room_bytes = self.room_bytes.checked_sub(bytes).filter(|_| !is_late()).ok_or(ANSWER_TOO_LONG)?;
-        Ok(())
+    fn take_room(&mut self, bytes: usize) -> Result {
+        self.room_bytes = self.room_bytes.checked_sub(bytes).ok_or(ANSWER_TOO_LONG)?;
+        count_work(bytes)
     }
-    fn text(&mut self, text: &LuaString) -> Built<Vec<u8>> {
-        self.take_room(text.as_bytes().len())?;
-        Ok(text.as_bytes().to_vec())
+
+    fn text(&mut self, text: &[u8]) -> Result<Vec<u8>> {
+        self.take_room(text.len()).map(|()| text.to_vec())
     }
-    fn value(&mut self, value: &LuaValue, depth: usize) -> Built<Value> {
+
+    fn text_in(&mut self, table: Table<'_>, name: &str) -> Result<Option<Vec<u8>>> {
+        field(table, name, |value| text_of(value).map(|text| self.text(&text)).transpose())
+    }
+
+    fn value(&mut self, value: LuaValue<'_>, depth: usize) -> Result<Value> {
         self.take_room(16)?;
         Ok(match value {
-            LuaValue::Boolean(is) if self.protocol == Protocol::V3 => Value::Boolean(*is),
+            LuaValue::Boolean(is) if self.protocol == Protocol::V3 => Value::Boolean(is),
             LuaValue::Boolean(true) => Value::Integer(1),
-            LuaValue::Integer(number) => Value::Integer(*number),
-            LuaValue::Number(number) => Value::Integer(*number as i64),
+            LuaValue::Number(number) => Value::Integer(number as i64),
             LuaValue::String(text) => Value::Bulk(self.text(text)?),
-            LuaValue::Table(table) => self.table(table, depth)?,
+            LuaValue::Table(table) => self.scalar(table)?.map_or_else(|| self.aggregate(table, depth), Ok)?,
             _ => Value::Nothing,
         })
     }
-    /// A table is an array, unless it has a field that names another type.
-    fn table(&mut self, table: &Table, depth: usize) -> Built<Value> {
-        let field = |table: &Table, name: &str| table.raw_get(name).unwrap_or(LuaValue::Nil);
-        let text = |table: &Table, name: &str| table.raw_get::<Option<LuaString>>(name).ok().flatten();
-        if let Some(error) = text(table, "err") {
-            return self.text(&error).map(Value::Error);
+
+    /// Returns the value of a table whose field names a type without parts.
+    fn scalar(&mut self, table: Table<'_>) -> Result<Option<Value>> {
+        if let Some(error) = self.text_in(table, "err")? {
+            return Ok(Some(Value::Error(error)));
         }
-        if let Some(status) = text(table, "ok") {
-            return self.text(&status).map(Value::Status);
+        if let Some(status) = self.text_in(table, "ok")? {
+            return Ok(Some(Value::Status(status)));
         }
-        if let Ok(Some(number)) = table.raw_get::<Option<f64>>("double") {
-            return Ok(Value::Double(double_text(number)));
+        if let Some(number) = field(table, "double", |value| table.frame().to_number(value))? {
+            return Ok(Some(Value::Double(double_text(number))));
         }
-        if let LuaValue::String(digits) = field(table, "big_number") {
-            return self.text(&digits).map(Value::BigNumber);
+        let string = |value: LuaValue<'_>| match value {
+            LuaValue::String(digits) => self.text(digits).map(Some),
+            _ => Ok(None),
+        };
+        if let Some(digits) = field(table, "big_number", string)? {
+            return Ok(Some(Value::BigNumber(digits)));
         }
-        if let LuaValue::Table(verbatim) = field(table, "verbatim_string")
-            && let (Some(format), Some(string)) = (text(&verbatim, "format"), text(&verbatim, "string"))
-        {
-            let mut head = self.text(&format)?;
-            head.resize(3, b' ');
-            return Ok(Value::Verbatim([head, vec![b':'], self.text(&string)?].concat()));
-        }
-        let depth = depth.checked_sub(1).ok_or("ERR the answer of the script is nested too deeply")?;
-        let mut items = Vec::new();
-        if let LuaValue::Table(map) = field(table, "map") {
-            for (name, value) in map.pairs::<LuaValue, LuaValue>().map_while(Result::ok) {
-                items.extend([self.value(&name, depth)?, self.value(&value, depth)?]);
-            }
+        inner(table, "verbatim_string", |verbatim| {
+            let parts = self.text_in(verbatim, "format")?.zip(self.text_in(verbatim, "string")?);
+            Ok(parts.map(|(mut head, text)| {
+                head.resize(3, b' ');
+                Value::Verbatim([head, vec![b':'], text].concat())
+            }))
+        })
+    }
+
+    /// A table is an array, unless it has a field that makes it a map or a set.
+    fn aggregate(&mut self, table: Table<'_>, depth: usize) -> Result<Value> {
+        let depth = depth.checked_sub(1).ok_or("the answer of the script is nested too deeply")?;
+        if let Some(items) = inner(table, "map", |map| self.entries(map, true, depth).map(Some))? {
             return Ok(Value::Map(items));
         }
-        if let LuaValue::Table(set) = field(table, "set") {
-            for (member, _) in set.pairs::<LuaValue, LuaValue>().map_while(Result::ok) {
-                items.push(self.value(&member, depth)?);
-            }
+        if let Some(items) = inner(table, "set", |set| self.entries(set, false, depth).map(Some))? {
             return Ok(Value::Set(items));
         }
-        for item in (1..).map_while(|index| table.raw_get(index).ok().filter(|item| *item != LuaValue::Nil)) {
-            items.push(self.value(&item, depth)?);
+        let mut items = Vec::new();
+        while let Some(item) = table.get(LuaValue::Number((items.len() + 1) as f64), |item| match item {
+            LuaValue::Nil => Ok(None),
+            item => self.value(item, depth).map(Some),
+        })? {
+            items.push(item);
         }
         Ok(Value::Array(items))
     }
-}
 
-/// The message of an error of one of our functions, without the stack trace behind it.
-pub fn message_of(error: &mlua::Error) -> String {
-    match error {
-        mlua::Error::CallbackError { cause, .. } => message_of(cause),
-        mlua::Error::RuntimeError(text) | mlua::Error::MemoryError(text) => {
-            text.lines().next().unwrap_or_default().to_owned()
-        }
-        _ => error.to_string(),
+    fn entries(&mut self, table: Table<'_>, has_values: bool, depth: usize) -> Result<Vec<Value>> {
+        let mut items = Vec::new();
+        table.for_each(|key, value| {
+            items.push(self.value(key, depth)?);
+            if has_values {
+                items.push(self.value(value, depth)?);
+            }
+            Ok(true)
+        })?;
+        Ok(items)
     }
 }
 
 /// The error with which a script has ended.
-pub fn problem_of(value: &LuaValue) -> Value {
+pub fn problem_of(value: LuaValue<'_>) -> Value {
     match value {
-        LuaValue::String(text) => Value::Error([b"ERR ", &text.as_bytes()[..]].concat()),
-        LuaValue::Error(error) => Value::Error(format!("ERR {}", message_of(error)).into_bytes()),
+        LuaValue::String(text) => Value::Error([b"ERR ", text].concat()),
         _ => match answer_of(value, Protocol::V2) {
-            error @ Value::Error(_) => error,
+            Ok(error @ Value::Error(_)) => error,
             _ => Value::Error(b"ERR the script ended with an error".to_vec()),
         },
     }

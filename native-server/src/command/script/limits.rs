@@ -2,6 +2,7 @@
 //!
 //! The limit is CPU time, so that a script does not fail because its process was paused or throttled.
 
+use super::stack::{NO_MEMORY, Result};
 use kvorum_core::base::Micros;
 use kvorum_core::data::IN_PLACE_TIME;
 use kvorum_core::value::Meter;
@@ -13,47 +14,62 @@ use std::time::{Duration, Instant};
 pub const MEMORY_MAX: usize = 64 << 20;
 /// A longer text is not compiled on a data thread.
 pub const COMPILED_BYTES_IN_PLACE: usize = 64 << 10;
-pub const LATE: &str = "the script took too long";
+const LATE: &str = "the script took too long";
+/// Our functions look at the clock after about so many bytes. Each value counts as so many more.
+const LOOK_EVERY_BYTES: usize = 16 << 10;
+const VALUE_BYTES: usize = 64;
+/// For so long after a reading of the CPU clock, the monotonic clock stands in for it.
+const READING_LASTS: Duration = Duration::from_millis(1);
 
 #[derive(Clone, Copy)]
 struct Deadline {
     /// By the CPU clock of the thread.
     cpu_time: Duration,
-    /// It cannot be reached before then. Reading the CPU clock is a system call, and reading this one is not.
+    /// It cannot be reached before then.
     earliest: Instant,
 }
 
 thread_local! {
     static DEADLINE: Cell<Option<Deadline>> = const { Cell::new(None) };
+    /// The last reading of the CPU clock, and when that was.
+    static READING: Cell<Option<(Duration, Instant)>> = const { Cell::new(None) };
+    /// The work of our functions since they have looked at the clock.
+    static WORK_BYTES: Cell<usize> = const { Cell::new(0) };
 }
 
 fn cpu_time() -> Duration {
     Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
 }
 
+/// The same at that moment, and at most [`READING_LASTS`] too much. It seldom makes a system call.
+fn cpu_time_at(now: Instant) -> Duration {
+    match READING.get().map(|(time, then)| (time, now - then)) {
+        Some((time, passed)) if passed < READING_LASTS => time + passed,
+        _ => {
+            let time = cpu_time();
+            READING.set(Some((time, now)));
+            time
+        }
+    }
+}
+
 /// The CPU time of the calling thread since it was made.
 pub struct CpuMeter {
     began: Duration,
     began_at: Instant,
-    /// The last reading of the CPU clock, and when that was. For a millisecond after it, the monotonic clock stands in.
-    reading: (Duration, Instant),
 }
 
 impl CpuMeter {
     /// One that shows zero.
     pub fn start() -> CpuMeter {
-        let (began, began_at) = (cpu_time(), Instant::now());
-        CpuMeter { began, began_at, reading: (Duration::ZERO, began_at) }
+        let began_at = Instant::now();
+        CpuMeter { began: cpu_time_at(began_at), began_at }
     }
 }
 
 impl Meter for CpuMeter {
     fn time(&mut self) -> Micros {
-        let mut passed = self.reading.1.elapsed();
-        if passed >= Duration::from_millis(1) {
-            (self.reading, passed) = ((cpu_time() - self.began, Instant::now()), Duration::ZERO);
-        }
-        Micros((self.reading.0 + passed).as_micros() as u64)
+        Micros(cpu_time_at(Instant::now()).saturating_sub(self.began).as_micros() as u64)
     }
 
     fn elapsed(&mut self) -> Micros {
@@ -63,7 +79,8 @@ impl Meter for CpuMeter {
 
 /// Runs `work` under a time limit. Also returns whether that was reached.
 pub fn limited<T>(time_max: Duration, work: impl FnOnce() -> T) -> (T, bool) {
-    DEADLINE.set(Some(Deadline { cpu_time: cpu_time() + time_max, earliest: Instant::now() + time_max }));
+    let now = Instant::now();
+    DEADLINE.set(Some(Deadline { cpu_time: cpu_time_at(now) + time_max, earliest: now + time_max }));
     let ended = (work(), is_late());
     DEADLINE.set(None);
     ended
@@ -78,7 +95,8 @@ pub fn interrupt() {
 /// thread.
 pub fn begin_long_call(bytes: usize) {
     let is_short = |deadline: Deadline| {
-        deadline.cpu_time.saturating_sub(cpu_time()) <= Duration::from_micros(IN_PLACE_TIME.0)
+        deadline.cpu_time.saturating_sub(cpu_time_at(Instant::now()))
+            <= Duration::from_micros(IN_PLACE_TIME.0)
     };
     if bytes > COMPILED_BYTES_IN_PLACE && DEADLINE.get().is_some_and(is_short) {
         interrupt();
@@ -90,17 +108,29 @@ pub fn is_late() -> bool {
     let Some(deadline) = DEADLINE.get().filter(|deadline| deadline.earliest <= Instant::now()) else {
         return false;
     };
-    let left = deadline.cpu_time.saturating_sub(cpu_time());
-    DEADLINE.set(Some(Deadline { earliest: Instant::now() + left, ..deadline }));
+    let now = Instant::now();
+    let left = deadline.cpu_time.saturating_sub(cpu_time_at(now));
+    DEADLINE.set(Some(Deadline { earliest: now + left, ..deadline }));
     left.is_zero()
 }
 
-/// For our functions that scripts call: fails if the time is over, or if `bytes` are more than a script may have.
-pub fn within_limits(bytes: usize) -> mlua::Result<()> {
-    if bytes > MEMORY_MAX {
-        return Err(mlua::Error::runtime("not enough memory"));
-    }
-    if is_late() { Err(mlua::Error::runtime(LATE)) } else { Ok(()) }
+/// Fails if that time is over.
+pub fn in_time() -> Result {
+    if is_late() { Err(LATE.into()) } else { Ok(()) }
+}
+
+/// Counts that one of our functions goes through a value of so many bytes. It fails soon after the time is over.
+#[inline]
+pub fn count_work(bytes: usize) -> Result {
+    let work_bytes = WORK_BYTES.get() + VALUE_BYTES + bytes;
+    WORK_BYTES.set(if work_bytes < LOOK_EVERY_BYTES { work_bytes } else { 0 });
+    if work_bytes < LOOK_EVERY_BYTES { Ok(()) } else { in_time() }
+}
+
+/// Fails if `bytes` are more than one value of a script may have.
+#[inline]
+pub fn within_memory(bytes: usize) -> Result {
+    if bytes > MEMORY_MAX { Err(NO_MEMORY.into()) } else { Ok(()) }
 }
 
 #[cfg(test)]

@@ -4,47 +4,39 @@
 //! keeps them from changing what the next one finds.
 
 use super::Script;
-use super::convert::{ANSWER_TOO_LONG, answer_of, problem_of, to_lua, words_of};
+use super::commands::Commands;
+use super::convert::{ANSWER_TOO_LONG, answer_of, problem_of};
 use super::library;
-use super::limits::{LATE, MEMORY_MAX, is_late, limited};
+use super::limits::{MEMORY_MAX, count_work, in_time, limited};
+use super::stack::{self, Error, Frame, NO_MEMORY, State, Value as LuaValue};
 use super::value::Value;
-use crate::resp::Protocol;
 use bytes::Bytes;
 use kvorum_core::value::{Response, Stop};
-use mlua::{Function, HookTriggers, Lua, LuaOptions, MultiValue, StdLib, Table, Value as LuaValue, VmState};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::time::Duration;
 
 /// How many instructions run between two looks at the clock.
-const LOOK_EVERY: u32 = 200;
+const LOOK_EVERY: u16 = 200;
 /// Most scripts that a state keeps compiled, and the bytes of their texts.
 const COMPILED_MAX: usize = 1_000;
 const COMPILED_BYTES_MAX: usize = MEMORY_MAX / 16;
-/// Most values of one call into Lua: `mlua` can refer to only some thousands at a time.
-const PACKED_COUNT_MAX: usize = 256;
+/// The functions that `glue.lua` returns.
+const COMPILE: usize = 0;
+const RUN: usize = 1;
 
-/// What a script wants of a command.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Intent {
-    /// Its answer.
-    Run,
-    /// 1 if its user may run it, else 0.
-    CheckRights,
+/// A state, and the scripts that it has compiled.
+struct Machine {
+    state: State,
+    compiled: Compiled,
 }
 
-/// Carries out a command of a script.
-pub type Commands<'a> = dyn FnMut(Vec<Bytes>, Intent) -> Response + 'a;
-
-/// A state, and the scripts that it has compiled, by name.
-struct Machine {
-    lua: Lua,
-    compile: Function,
-    /// Makes a table of its arguments.
-    pack: Function,
-    compiled: HashMap<String, Function>,
+#[derive(Default)]
+struct Compiled {
+    /// The numbers under which `glue.lua` keeps them, by name.
+    numbers: HashMap<String, usize>,
     /// Of their texts. They share the memory of the state with the script that runs.
-    compiled_bytes: usize,
+    bytes: usize,
 }
 
 thread_local! {
@@ -63,7 +55,9 @@ pub struct Limits {
 /// Whether a text is a script, else what is wrong with it. No time limit reaches into the compiler.
 pub fn check(script: &Script) -> Result<(), String> {
     let limits = Limits { time: Duration::from_secs(3_600), memory_bytes: MEMORY_MAX };
-    match with_machine(limits, |machine| Ok(machine.compiled(script)?.err().unwrap_or(Value::Nothing))) {
+    let compile =
+        |frame: &Frame, compiled: &mut Compiled| compiled.number_of(frame, script).map(|_| Value::Nothing);
+    match with_machine(limits, &mut |_, _| Response::Null, compile) {
         Ok(Value::Error(text)) => Err(String::from_utf8_lossy(&text).into_owned()),
         Ok(_) => Ok(()),
         Err(_) => Err("ERR Error compiling script: not enough memory".into()),
@@ -77,113 +71,84 @@ pub fn run(
     limits: Limits,
     call: &mut Commands<'_>,
 ) -> Result<Value, Stop> {
-    with_machine(limits, |machine| machine.run(script, keys, arguments, call))
+    with_machine(limits, call, |frame, compiled| {
+        let number = compiled.number_of(frame, script)?;
+        library::reset_protocol();
+        frame.push_argument(RUN)?;
+        frame.push(LuaValue::Number(number as f64))?;
+        push_list(frame, keys)?;
+        push_list(frame, arguments)?;
+        frame.call(3, 1)?;
+        frame.pop(|value| answer_of(value, library::protocol()))
+    })
+}
+
+fn push_list(frame: &Frame, texts: &[Bytes]) -> stack::Result {
+    frame.push_table(texts.len(), 0)?;
+    (1..).zip(texts).try_for_each(|(place, text)| {
+        count_work(text.len())?;
+        frame.push(LuaValue::String(text))?;
+        frame.set_place(place)
+    })
 }
 
 fn with_machine(
     limits: Limits,
-    work: impl FnOnce(&mut Machine) -> mlua::Result<Value>,
+    call: &mut Commands<'_>,
+    work: impl FnOnce(&Frame, &mut Compiled) -> stack::Result<Value>,
 ) -> Result<Value, Stop> {
     MACHINE.with_borrow_mut(|place| {
-        // Only memory can be lacking for a new one.
-        let machine = place.take().map_or_else(Machine::new, Ok).map_err(|_| Stop::OutOfMemory)?;
-        let machine = place.insert(machine);
-        let (answer, is_late) = limited(limits.time, || {
-            machine.lua.set_memory_limit(limits.memory_bytes)?;
-            work(machine)
-        });
+        let Machine { state, compiled } = place.get_or_insert_with(Machine::new);
+        let work = |frame: &Frame| match work(frame, compiled) {
+            Ok(answer) => answer,
+            Err(Error::Message(text)) => problem_of(LuaValue::String(text.as_bytes())),
+            Err(Error::Pushed) => frame.pop(problem_of),
+        };
+        let (answer, is_late) = limited(limits.time, || state.enter(limits.memory_bytes, call, work));
         // `glue.lua` sets all up anew for each run, so only the memory is a reason to drop a state.
-        if machine.lua.used_memory() > MEMORY_MAX / 2 {
+        if state.used_bytes() > MEMORY_MAX / 2 {
             *place = None;
         }
         match answer {
             _ if is_late => Err(Stop::TooLong),
-            Ok(Value::Error(text)) if text == ANSWER_TOO_LONG.as_bytes() => Err(Stop::TooLarge),
-            Ok(Value::Error(text)) if text.ends_with(b"not enough memory") => Err(Stop::OutOfMemory),
-            answer => answer.map_err(|_| Stop::OutOfMemory),
+            Value::Error(text) if text.ends_with(ANSWER_TOO_LONG.as_bytes()) => Err(Stop::TooLarge),
+            Value::Error(text) if text.ends_with(NO_MEMORY.as_bytes()) => Err(Stop::OutOfMemory),
+            answer => Ok(answer),
         }
     })
 }
 
 impl Machine {
-    fn new() -> mlua::Result<Machine> {
-        let lua = Lua::new_with(StdLib::TABLE | StdLib::STRING | StdLib::MATH, LuaOptions::default())?;
-        lua.set_memory_limit(MEMORY_MAX)?;
-        let look = |_: &Lua, _: &mlua::debug::Debug<'_>| match is_late() {
-            true => Err(mlua::Error::runtime(LATE)),
-            false => Ok(VmState::Continue),
+    fn new() -> Machine {
+        let set_up = |frame: &Frame| {
+            frame.push_chunk(include_str!("glue.lua"), c"=glue")?;
+            library::push_all(frame)?;
+            frame.call(1, 2)
         };
-        lua.set_hook(HookTriggers::new().every_nth_instruction(LOOK_EVERY), look)?;
-        let glue = lua.load(include_str!("glue.lua")).set_name("=glue");
-        let compile = glue.call(library::functions(&lua)?)?;
-        let pack = lua.load("return { ... }").into_function()?;
-        Ok(Machine { lua, compile, pack, compiled: HashMap::new(), compiled_bytes: 0 })
-    }
-    /// What runs a script, or why it is none.
-    fn compiled(&mut self, script: &Script) -> mlua::Result<Result<Function, Value>> {
-        if let Some(body) = self.compiled.get(&script.name) {
-            return Ok(Ok(body.clone()));
-        }
-        let text = self.lua.create_string(script.code())?;
-        let (body, problem): (Option<Function>, Option<String>) = self.compile.call(text)?;
-        let Some(body) = body else {
-            let text = format!("ERR Error compiling script: {}", problem.unwrap_or_default());
-            return Ok(Err(Value::Error(text.into_bytes())));
-        };
-        if self.compiled.len() >= COMPILED_MAX || self.compiled_bytes + script.text.len() > COMPILED_BYTES_MAX
-        {
-            self.compiled.clear();
-            self.compiled_bytes = 0;
-        }
-        self.compiled_bytes += script.text.len();
-        self.compiled.insert(script.name.clone(), body.clone());
-        Ok(Ok(body))
-    }
-    /// A table of texts. Lua fills in the first ones, because each `raw_set` is a protected call that allocates.
-    fn list(&self, texts: &[Bytes]) -> mlua::Result<Table> {
-        let mut texts = texts.iter().map(|text| self.lua.create_string(text).map(LuaValue::String));
-        let first: MultiValue = texts.by_ref().take(PACKED_COUNT_MAX).collect::<mlua::Result<_>>()?;
-        let table: Table = self.pack.call(first)?;
-        (PACKED_COUNT_MAX + 1..).zip(texts).try_for_each(|(place, text)| table.raw_set(place, text?))?;
-        Ok(table)
-    }
-    fn run(
-        &mut self,
-        script: &Script,
-        keys: &[Bytes],
-        arguments: &[Bytes],
-        call: &mut Commands<'_>,
-    ) -> mlua::Result<Value> {
-        let body = match self.compiled(script)? {
-            Ok(body) => body,
-            Err(problem) => return Ok(problem),
-        };
-        let (keys, arguments) = (self.list(keys)?, self.list(arguments)?);
-        let (is_done, value, version): (bool, LuaValue, u8) = self.lua.scope(|scope| {
-            type Arguments = (Table, usize, u8, bool);
-            let call =
-                scope.create_function_mut(|lua, (words, count, version, only_checks): Arguments| {
-                    let answer = match words_of(&words, count)? {
-                        Some(words) => {
-                            call(words, if only_checks { Intent::CheckRights } else { Intent::Run })
-                        }
-                        None if count == 0 => Response::error(
-                            "ERR Please specify at least one argument for this redis lib call",
-                        ),
-                        None => {
-                            Response::error("ERR Lua redis lib command arguments must be strings or integers")
-                        }
-                    };
-                    to_lua(lua, &answer, protocol_of(version))
-                })?;
-            body.call((keys, arguments, call))
-        })?;
-        Ok(if is_done { answer_of(&value, protocol_of(version)) } else { problem_of(&value) })
+        let state =
+            State::new(|_| in_time(), LOOK_EVERY, set_up).expect("glue.lua runs, and has no limit yet");
+        Machine { state, compiled: Compiled::default() }
     }
 }
 
-fn protocol_of(version: u8) -> Protocol {
-    if version == 3 { Protocol::V3 } else { Protocol::V2 }
+impl Compiled {
+    /// Returns the number of a script, which it compiles if it is new.
+    fn number_of(&mut self, frame: &Frame, script: &Script) -> stack::Result<usize> {
+        if let Some(number) = self.numbers.get(&script.name) {
+            return Ok(*number);
+        }
+        if self.numbers.len() >= COMPILED_MAX || self.bytes + script.text.len() > COMPILED_BYTES_MAX {
+            *self = Compiled::default();
+        }
+        let number = self.numbers.len() + 1;
+        frame.push_argument(COMPILE)?;
+        frame.push(LuaValue::Number(number as f64))?;
+        frame.push(LuaValue::String(script.code()))?;
+        frame.call(2, 0)?;
+        self.bytes += script.text.len();
+        self.numbers.insert(script.name.clone(), number);
+        Ok(number)
+    }
 }
 
 #[cfg(test)]

@@ -2,55 +2,50 @@
 //!
 //! Source: the manual of Lua BitOp 1.0.2.
 
-use mlua::{Error, FromLua, Lua, Result, Table, Value, Variadic};
+use super::{Functions, arguments};
+use crate::command::script::stack::{Frame, Result, Value};
 
-/// An argument: a number that is rounded and taken modulo 2³².
-#[derive(Clone, Copy)]
-struct Bits(u32);
+pub const FUNCTIONS: Functions = &[
+    ("tobit", |frame| push(frame, bits(frame, 0)?)),
+    ("bnot", |frame| push(frame, !bits(frame, 0)?)),
+    ("bswap", |frame| push(frame, bits(frame, 0)?.swap_bytes())),
+    ("band", |frame| fold(frame, |x, y| x & y)),
+    ("bor", |frame| fold(frame, |x, y| x | y)),
+    ("bxor", |frame| fold(frame, |x, y| x ^ y)),
+    ("lshift", |frame| shift(frame, u32::wrapping_shl)),
+    ("rshift", |frame| shift(frame, u32::wrapping_shr)),
+    ("arshift", |frame| shift(frame, |x, by| (x as i32).wrapping_shr(by) as u32)),
+    ("rol", |frame| shift(frame, u32::rotate_left)),
+    ("ror", |frame| shift(frame, u32::rotate_right)),
+    ("tohex", to_hex),
+];
 
-impl FromLua for Bits {
-    fn from_lua(value: Value, lua: &Lua) -> Result<Bits> {
-        let kind = value.type_name();
-        let number = lua.coerce_number(value)?;
-        let number = number.ok_or_else(|| Error::runtime(format!("number expected, got {kind}")))?;
-        // The sum has the rounded number in the lowest bits of its mantissa.
-        Ok(Bits((number + (3u64 << 51) as f64).to_bits() as u32))
-    }
+/// Reads an argument: a number that is rounded and taken modulo 2³².
+fn bits(frame: &Frame, index: usize) -> Result<u32> {
+    // The sum has the rounded number in the lowest bits of its mantissa.
+    Ok((arguments::number(frame, index)? + (3u64 << 51) as f64).to_bits() as u32)
 }
 
-type Unary = fn(u32) -> u32;
-type Binary = fn(u32, u32) -> u32;
+fn push(frame: &Frame, bits: u32) -> Result {
+    frame.push(Value::Number(f64::from(bits as i32)))
+}
 
-pub fn functions(lua: &Lua) -> Result<Table> {
-    let unary: [(&str, Unary); 3] = [("tobit", |x| x), ("bnot", |x| !x), ("bswap", u32::swap_bytes)];
-    let folds: [(&str, Binary); 3] = [("band", |x, y| x & y), ("bor", |x, y| x | y), ("bxor", |x, y| x ^ y)];
-    let shifts: [(&str, Binary); 5] = [
-        ("lshift", u32::wrapping_shl),
-        ("rshift", u32::wrapping_shr),
-        ("arshift", |x, by| (x as i32).wrapping_shr(by) as u32),
-        ("rol", u32::rotate_left),
-        ("ror", u32::rotate_right),
-    ];
-    let library = lua.create_table()?;
-    for (name, apply) in unary {
-        library.raw_set(name, lua.create_function(move |_, Bits(x)| Ok(apply(x) as i32))?)?;
+fn fold(frame: &Frame, apply: fn(u32, u32) -> u32) -> Result {
+    let mut result = bits(frame, 0)?;
+    for index in 1..frame.argument_count() {
+        result = apply(result, bits(frame, index)?);
     }
-    for (name, apply) in folds {
-        let fold = move |_: &Lua, (Bits(first), rest): (Bits, Variadic<Bits>)| {
-            Ok(rest.iter().fold(first, |x, y| apply(x, y.0)) as i32)
-        };
-        library.raw_set(name, lua.create_function(fold)?)?;
-    }
-    for (name, apply) in shifts {
-        library.raw_set(name, lua.create_function(move |_, (Bits(x), Bits(by))| Ok(apply(x, by) as i32))?)?;
-    }
-    library.raw_set("tohex", lua.create_function(|_, (x, digits)| Ok(to_hex(x, digits)))?)?;
-    Ok(library)
+    push(frame, result)
+}
+
+fn shift(frame: &Frame, apply: fn(u32, u32) -> u32) -> Result {
+    push(frame, apply(bits(frame, 0)?, bits(frame, 1)?))
 }
 
 /// The last digits of a number; capitals if their count is negative.
-fn to_hex(Bits(number): Bits, digits: Option<Bits>) -> String {
-    let digits = digits.map_or(8, |digits| digits.0 as i32);
+fn to_hex(frame: &Frame) -> Result {
+    let number = bits(frame, 0)?;
+    let digits = if matches!(frame.argument(1), Value::Nil) { 8 } else { bits(frame, 1)? as i32 };
     let all = if digits < 0 { format!("{number:08X}") } else { format!("{number:08x}") };
-    all[8 - digits.unsigned_abs().min(8) as usize..].to_owned()
+    frame.push(Value::String(&all.as_bytes()[8 - digits.unsigned_abs().min(8) as usize..]))
 }

@@ -3,66 +3,85 @@
 //! Lua's limits do not reach into it, and a small table can stand for a huge text. So it builds nothing but its result, and checks
 //! the limits before each value.
 
-use super::within_limits;
-use mlua::{Error, Result, Table, Value};
+use super::arguments::{self, is_true, type_name};
+use crate::command::script::convert::number_text;
+use crate::command::script::limits::{count_work, within_memory};
+use crate::command::script::stack::{Frame, Result, Table, Value};
+use std::io::Write;
 
 /// How values become JSON.
-pub struct Style {
+struct Style {
     /// Of numbers.
-    pub digits: usize,
+    digits: usize,
     /// An array with more empty places than that is written as an object, else it is refused.
-    pub converts: bool,
+    converts: bool,
     /// An array is sparse if it has so many times more places than values,
-    pub ratio: usize,
+    ratio: usize,
     /// and more than so many places.
-    pub safe: usize,
+    safe: usize,
 }
 
-/// `cjson.encode`. Texts that are no UTF-8 stay as they are, as in Redis.
-pub fn encode(value: &Value, depth: usize, style: &Style) -> Result<Vec<u8>> {
+/// `cjson.encode` of a value, which the greatest depth and the fields of a [`Style`] follow. Texts that are no
+/// UTF-8 stay as they are, as in Redis.
+pub fn encode(frame: &Frame) -> Result {
+    let number = |index| arguments::number(frame, index).map(|number| number as usize);
+    let style = Style {
+        digits: number(2)?,
+        converts: is_true(frame.argument(3)),
+        ratio: number(4)?,
+        safe: number(5)?,
+    };
     let mut out = Vec::new();
-    write(value, depth, style, &mut out)?;
-    Ok(out)
+    write(frame.argument(0), number(1)?, &style, &mut out)?;
+    frame.push(Value::String(&out))
 }
 
-fn refuse(what: &str) -> Result<()> {
-    Err(Error::runtime(format!("Cannot serialise {what}")))
+fn refuse(what: &str) -> Result {
+    Err(format!("Cannot serialise {what}").into())
 }
 
-fn write(value: &Value, depth: usize, style: &Style, out: &mut Vec<u8>) -> Result<()> {
-    within_limits(out.len())?;
+/// Returns a number if it is a whole one of 64 bits.
+fn whole(number: f64) -> Option<i64> {
+    Some(number as i64).filter(|whole| *whole < i64::MAX && (*whole as f64).to_bits() == number.to_bits())
+}
+
+fn write(value: Value<'_>, depth: usize, style: &Style, out: &mut Vec<u8>) -> Result {
+    within_memory(out.len())?;
+    count_work(if let Value::String(text) = value { text.len() } else { 0 })?;
     match value {
-        Value::Boolean(is) => out.extend_from_slice(is.to_string().as_bytes()),
-        Value::Integer(number) => out.extend_from_slice(number.to_string().as_bytes()),
+        Value::Boolean(is) => out.extend_from_slice(if is { b"true" } else { b"false" }),
+        Value::Number(number) if let Some(whole) = whole(number) => drop(write!(out, "{whole}")),
         Value::Number(number) if !number.is_finite() => return refuse("number: must not be NaN or Infinity"),
-        Value::Number(number) => out.extend_from_slice(number_text(*number, style.digits).as_bytes()),
-        Value::String(text) => write_text(&text.as_bytes(), out),
-        Value::Nil | Value::LightUserData(_) => out.extend_from_slice(b"null"),
+        Value::Number(number) => out.extend_from_slice(number_text(number, style.digits).as_bytes()),
+        Value::String(text) => write_text(text, out),
+        Value::Nil | Value::Null => out.extend_from_slice(b"null"),
         Value::Table(_) if depth == 0 => return refuse("table: it is nested too deeply"),
         Value::Table(table) => return write_table(table, depth - 1, style, out),
-        other => return refuse(other.type_name()),
+        Value::Other => return refuse(type_name(value)),
     }
     Ok(())
 }
 
 /// The last place of a table whose keys are all places, and how many of them have a value.
-pub fn extent(table: &Table) -> Result<Option<(usize, usize)>> {
-    let (mut last, mut count) = (0, 0);
-    for pair in table.pairs::<Value, Value>() {
-        within_limits(0)?;
-        let Some(place) = pair?.0.as_usize().filter(|place| *place > 0) else { return Ok(None) };
-        (last, count) = (last.max(place), count + 1);
-    }
-    Ok((count > 0).then_some((last, count)))
+pub fn extent(table: Table<'_>) -> Result<Option<(usize, usize)>> {
+    let mut extent = Some((0, 0));
+    table.for_each(|key, _| {
+        let place =
+            if let Value::Number(number) = key { whole(number).filter(|place| *place > 0) } else { None };
+        extent =
+            extent.zip(place).map(|((last, count), place)| (usize::max(last, place as usize), count + 1));
+        count_work(0).map(|()| extent.is_some())
+    })?;
+    Ok(extent)
 }
 
-fn write_table(table: &Table, depth: usize, style: &Style, out: &mut Vec<u8>) -> Result<()> {
-    if let Some((last, count)) = extent(table)? {
+fn write_table(table: Table<'_>, depth: usize, style: &Style, out: &mut Vec<u8>) -> Result {
+    if let Some((last, count @ 1..)) = extent(table)? {
         let is_sparse = style.ratio > 0 && last > style.safe && last > style.ratio.saturating_mul(count);
         if !is_sparse {
             for place in 1..=last {
                 out.push(if place == 1 { b'[' } else { b',' });
-                write(&table.raw_get(place)?, depth, style, out)?;
+                table.get(Value::Number(place as f64), |value| write(value, depth, style, out))?;
             }
             out.push(b']');
             return Ok(());
@@ -72,20 +91,19 @@ fn write_table(table: &Table, depth: usize, style: &Style, out: &mut Vec<u8>) ->
         }
     }
     out.push(b'{');
-    for (index, pair) in table.pairs::<Value, Value>().enumerate() {
-        let (key, value) = pair?;
-        if index > 0 {
+    let start = out.len();
+    table.for_each(|key, value| {
+        if out.len() > start {
             out.push(b',');
         }
         match key {
-            Value::String(text) => write_text(&text.as_bytes(), out),
-            Value::Integer(number) => write_text(number.to_string().as_bytes(), out),
+            Value::String(_) => write(key, depth, style, out)?,
             Value::Number(number) => write_text(number.to_string().as_bytes(), out),
-            _ => return refuse("table: keys must be numbers or strings"),
+            _ => refuse("table: keys must be numbers or strings")?,
         }
         out.push(b':');
-        write(&value, depth, style, out)?;
-    }
+        write(value, depth, style, out).map(|()| true)
+    })?;
     out.push(b'}');
     Ok(())
 }
@@ -106,20 +124,4 @@ fn write_text(text: &[u8], out: &mut Vec<u8>) {
         }
     }
     out.push(b'"');
-}
-
-/// A finite number as C writes it with `%.*g`.
-fn number_text(number: f64, digits: usize) -> String {
-    let digits = digits.max(1);
-    let trimmed = |text: &str| match text.contains('.') {
-        true => text.trim_end_matches('0').trim_end_matches('.').to_owned(),
-        false => text.to_owned(),
-    };
-    let scientific = format!("{number:.*e}", digits - 1);
-    let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
-    let exponent: i32 = exponent.parse().unwrap_or_default();
-    if (-4..digits as i32).contains(&exponent) {
-        return trimmed(&format!("{number:.*}", (digits as i32 - 1 - exponent) as usize));
-    }
-    format!("{}e{exponent:+03}", trimmed(mantissa))
 }

@@ -3,19 +3,22 @@
 //! That is more than JSON: strings of any bytes but zero, and every number that C's `strtod` reads, such as `NaN`, `+1` or
 //! `0x1f`. A zero byte ends the text. So no library for JSON fits.
 
-use super::within_limits;
-use mlua::{Error, Lua, Result, Value};
+use super::arguments;
+use crate::command::script::limits::count_work;
+use crate::command::script::stack::{Error, Frame, Result, Value};
 
-/// Decodes a text whose arrays and objects are nested at most `depth_max` deep.
-pub fn decode(lua: &Lua, text: &[u8], depth_max: usize) -> Result<Value> {
+/// Decodes a text whose arrays and objects are nested at most as deep as the second argument says.
+pub fn decode(frame: &Frame) -> Result {
+    let (text, depth_max) = (&*arguments::text(frame, 0)?, arguments::number(frame, 1)? as usize);
     if text.len() >= 2 && text[..2].contains(&0) {
-        return Err(Error::runtime("JSON parser does not support UTF-16 or UTF-32"));
+        return Err("JSON parser does not support UTF-16 or UTF-32".into());
     }
-    let mut decoder = Decoder { lua, text, at: 0, token_at: 0, depth_max, string: Vec::new() };
+    count_work(text.len())?;
+    let mut decoder = Decoder { frame, text, at: 0, token_at: 0, depth_max, string: Vec::new() };
     let first = decoder.token();
-    let value = decoder.value(first, 1)?;
+    decoder.value(first, 1)?;
     match decoder.token() {
-        Token::End => Ok(value),
+        Token::End => Ok(()),
         other => Err(decoder.unexpected("the end", other)),
     }
 }
@@ -34,7 +37,7 @@ enum Token {
 }
 
 struct Decoder<'a> {
-    lua: &'a Lua,
+    frame: &'a Frame,
     text: &'a [u8],
     at: usize,
     /// Where the last token begins, or where it became invalid.
@@ -44,14 +47,14 @@ struct Decoder<'a> {
 }
 
 impl Decoder<'_> {
-    /// Reads the value that begins with `first`. An array or an object would be at that depth.
-    fn value(&mut self, first: Token, depth: usize) -> Result<Value> {
-        within_limits(0)?;
+    /// Pushes the value that begins with `first`. An array or an object would be at that depth.
+    fn value(&mut self, first: Token, depth: usize) -> Result {
+        count_work(0)?;
         match first {
-            Token::String => self.lua.create_string(&self.string).map(Value::String),
-            Token::Number(number) => Ok(Value::Number(number)),
-            Token::Boolean(is) => Ok(Value::Boolean(is)),
-            Token::Null => Ok(Value::NULL),
+            Token::String => self.frame.push(Value::String(&self.string)),
+            Token::Number(number) => self.frame.push(Value::Number(number)),
+            Token::Boolean(is) => self.frame.push(Value::Boolean(is)),
+            Token::Null => self.frame.push(Value::Null),
             Token::Mark(b'[' | b'{') if depth > self.depth_max => Err(self.too_deep(depth)),
             Token::Mark(b'[') => self.table(b']', depth),
             Token::Mark(b'{') => self.table(b'}', depth),
@@ -59,18 +62,22 @@ impl Decoder<'_> {
         }
     }
 
-    /// Reads an array or an object, up to the mark that closes it.
-    fn table(&mut self, close: u8, depth: usize) -> Result<Value> {
-        let (table, mut token) = (self.lua.create_table()?, self.token());
+    /// Pushes an array or an object, up to the mark that closes it.
+    fn table(&mut self, close: u8, depth: usize) -> Result {
+        self.frame.push_table(0, 0)?;
+        let mut token = self.token();
         if matches!(token, Token::Mark(mark) if mark == close) {
-            return Ok(Value::Table(table));
+            return Ok(());
         }
         for place in 1_usize.. {
             if close == b']' {
-                table.raw_set(place, self.value(token, depth + 1)?)?;
+                self.value(token, depth + 1)?;
+                self.frame.set_place(place)?;
             } else {
-                let (name, first) = (self.name(token)?, self.token());
-                table.raw_set(name, self.value(first, depth + 1)?)?;
+                self.name(token)?;
+                let first = self.token();
+                self.value(first, depth + 1)?;
+                self.frame.set_field()?;
             }
             match self.token() {
                 Token::Mark(b',') => token = self.token(),
@@ -79,15 +86,15 @@ impl Decoder<'_> {
                 other => return Err(self.unexpected("comma or object end", other)),
             }
         }
-        Ok(Value::Table(table))
+        Ok(())
     }
 
-    /// Reads the name of a field with its colon.
-    fn name(&mut self, first: Token) -> Result<mlua::LuaString> {
+    /// Pushes the name of a field, and reads its colon.
+    fn name(&mut self, first: Token) -> Result {
         let Token::String = first else { return Err(self.unexpected("object key string", first)) };
-        let name = self.lua.create_string(&self.string)?;
+        self.frame.push(Value::String(&self.string))?;
         match self.token() {
-            Token::Mark(b':') => Ok(name),
+            Token::Mark(b':') => Ok(()),
             other => Err(self.unexpected("colon", other)),
         }
     }
@@ -163,12 +170,12 @@ impl Decoder<'_> {
             Token::End => "T_END",
             Token::Invalid(why) => why,
         };
-        Error::runtime(format!("Expected {expected} but found {found} at character {}", self.token_at + 1))
+        format!("Expected {expected} but found {found} at character {}", self.token_at + 1).into()
     }
 
     #[cold]
     fn too_deep(&self, depth: usize) -> Error {
-        Error::runtime(format!("Found too many nested data structures ({depth}) at character {}", self.at))
+        format!("Found too many nested data structures ({depth}) at character {}", self.at).into()
     }
 }
 

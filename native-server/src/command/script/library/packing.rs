@@ -11,8 +11,12 @@
 //!
 //! Source: the manual of Roberto Ierusalimschy's `struct` 0.2.
 
-use super::{List, within_limits};
-use mlua::{Error, Lua, LuaString, Result, Value};
+use super::{Functions, arguments};
+use crate::command::script::convert::text_of;
+use crate::command::script::limits::{count_work, within_memory};
+use crate::command::script::stack::{Frame, Result, Value};
+
+pub const FUNCTIONS: Functions = &[("pack", pack), ("unpack", unpack), ("size", size)];
 
 const INTEGER_BYTES_MAX: usize = 32;
 
@@ -43,7 +47,7 @@ struct Format<'a> {
 }
 
 fn refuse<T>(why: impl std::fmt::Display) -> Result<T> {
-    Err(Error::runtime(why))
+    Err(why.to_string().into())
 }
 
 impl Format<'_> {
@@ -58,7 +62,7 @@ impl Format<'_> {
     }
     fn next_field(&mut self) -> Result<Option<Field>> {
         while let Some(&option) = self.rest.split_off_first() {
-            within_limits(0)?;
+            count_work(0)?;
             let integer = if option.is_ascii_lowercase() { Kind::Signed } else { Kind::Unsigned };
             let (kind, bytes) = match option {
                 b'b' | b'B' => (integer, 1),
@@ -135,8 +139,8 @@ impl Field {
 }
 
 /// `struct.pack`.
-pub fn pack(lua: &Lua, (format, values): (LuaString, List)) -> Result<LuaString> {
-    let (format, mut values, mut out) = (format.as_bytes(), (2..).zip(values.iter()), Vec::new());
+fn pack(frame: &Frame) -> Result {
+    let (format, mut indexes, mut out) = (arguments::text(frame, 0)?, 1..frame.argument_count(), Vec::new());
     let mut format = Format::new(&format);
     while let Some(field) = format.next_field()? {
         out.resize(field.start(out.len()), 0);
@@ -144,28 +148,31 @@ pub fn pack(lua: &Lua, (format, values): (LuaString, List)) -> Result<LuaString>
             out.push(0);
             continue;
         }
-        let Some((place, value)) = values.next() else { return refuse("too few arguments to 'pack'") };
-        let bad = |why: &str| Error::runtime(format!("bad argument #{place} to 'pack' ({why})"));
+        let Some(index) = indexes.next() else { return refuse("too few arguments to 'pack'") };
+        let (value, bad) =
+            (frame.argument(index), |why: &str| format!("bad argument #{} to 'pack' ({why})", index + 1));
         if matches!(field.kind, Kind::Bytes | Kind::ZeroTerminated) {
-            let text = lua.coerce_string(value?)?.ok_or_else(|| bad("string expected"))?.as_bytes();
+            let text = text_of(value).ok_or_else(|| bad("string expected"))?;
+            count_work(text.len())?;
             let part = if field.bytes == 0 { Some(&text[..]) } else { text.get(..field.bytes) };
             out.extend_from_slice(part.ok_or_else(|| bad("string too short"))?);
             out.extend((field.kind == Kind::ZeroTerminated).then_some(0));
         } else {
-            field.write_number(lua.coerce_number(value?)?.ok_or_else(|| bad("number expected"))?, &mut out);
+            field.write_number(frame.to_number(value)?.ok_or_else(|| bad("number expected"))?, &mut out);
         }
-        within_limits(out.len())?;
+        within_memory(out.len())?;
     }
-    lua.create_string(out)
+    frame.push(Value::String(&out))
 }
 
 /// `struct.unpack`: the values, and the position behind them. Positions count from 1.
-pub fn unpack(lua: &Lua, (format, data, from): (LuaString, LuaString, Option<f64>)) -> Result<List> {
-    let (format, data, mut values) = (format.as_bytes(), data.as_bytes(), List::new(lua)?);
+fn unpack(frame: &Frame) -> Result {
+    let (format, data) = (arguments::text(frame, 0)?, arguments::text(frame, 1)?);
+    let (from, mut pushed_count) = (arguments::optional_number(frame, 2)?, 0);
     let Some(mut offset) = (from.unwrap_or(1.0) as u32 as usize).checked_sub(1) else {
         return refuse("bad argument #3 to 'unpack' (offset must be 1 or greater)");
     };
-    let too_short = || Error::runtime("bad argument #2 to 'unpack' (data string too short)");
+    let too_short = || "bad argument #2 to 'unpack' (data string too short)";
     let mut format = Format::new(&format);
     while let Some(field) = format.next_field()? {
         offset = field.start(offset);
@@ -174,27 +181,30 @@ pub fn unpack(lua: &Lua, (format, data, from): (LuaString, LuaString, Option<f64
             Kind::ZeroTerminated => {
                 rest.iter().position(|byte| *byte == 0).ok_or("unfinished string in data")
             }
-            Kind::Bytes if field.bytes == 0 => match lua.coerce_number(values.pop()?)? {
-                Some(count) => Ok(if count < 0.0 { usize::MAX } else { count as usize }),
-                None => Err("format 'c0' needs a previous size"),
-            },
+            Kind::Bytes if field.bytes == 0 => {
+                let last = if pushed_count > 0 { frame.pop(|value| frame.to_number(value))? } else { None };
+                pushed_count -= usize::from(last.is_some());
+                let count = last.map(|count| if count < 0.0 { usize::MAX } else { count as usize });
+                count.ok_or("format 'c0' needs a previous size")
+            }
             _ => Ok(field.bytes),
         };
-        let bytes = rest.get(..count.map_err(Error::runtime)?).ok_or_else(too_short)?;
+        let bytes = rest.get(..count?).ok_or_else(too_short)?;
+        count_work(bytes.len())?;
         offset += bytes.len() + usize::from(field.kind == Kind::ZeroTerminated);
         match field.kind {
-            Kind::Padding => {}
-            Kind::Bytes | Kind::ZeroTerminated => values.push(Value::String(lua.create_string(bytes)?))?,
-            _ => values.push(field.read_number(bytes))?,
+            Kind::Padding => continue,
+            Kind::Bytes | Kind::ZeroTerminated => frame.push(Value::String(bytes))?,
+            _ => frame.push(Value::Number(field.read_number(bytes)))?,
         }
+        pushed_count += 1;
     }
-    values.push(offset + 1)?;
-    Ok(values)
+    frame.push(Value::Number((offset + 1) as f64))
 }
 
 /// `struct.size`.
-pub fn size(_: &Lua, format: LuaString) -> Result<usize> {
-    let (format, mut bytes) = (format.as_bytes(), 0);
+fn size(frame: &Frame) -> Result {
+    let (format, mut bytes) = (arguments::text(frame, 0)?, 0);
     let mut format = Format::new(&format);
     while let Some(field) = format.next_field()? {
         match (field.kind, field.bytes) {
@@ -205,5 +215,5 @@ pub fn size(_: &Lua, format: LuaString) -> Result<usize> {
             _ => bytes = field.start(bytes) + field.bytes,
         }
     }
-    Ok(bytes)
+    frame.push(Value::Number(bytes as f64))
 }

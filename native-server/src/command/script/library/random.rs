@@ -1,6 +1,7 @@
 //! `math.random` with the generator of Redis, POSIX's `lrand48`, so that a seed gives the same numbers as there.
 
-use mlua::{Error, Lua, Result, Table};
+use super::{Functions, arguments};
+use crate::command::script::stack::{Result, Value};
 use std::cell::Cell;
 
 thread_local! {
@@ -8,14 +9,16 @@ thread_local! {
     static STATE: Cell<u64> = Cell::new(getrandom::u64().unwrap_or_default());
 }
 
-pub fn add_functions(lua: &Lua, all: &Table) -> Result<()> {
-    all.raw_set("random", lua.create_function(|_, bounds| random(bounds))?)?;
-    let seed = |_: &Lua, seed: f64| {
-        STATE.set(u64::from(seed as i64 as u32) << 16 | 0x330e);
+pub const FUNCTIONS: Functions = &[
+    ("random", |frame| {
+        let bounds = (arguments::optional_number(frame, 0)?, arguments::optional_number(frame, 1)?);
+        frame.push(Value::Number(random(bounds)?))
+    }),
+    ("randomseed", |frame| {
+        STATE.set(u64::from(arguments::number(frame, 0)? as i64 as u32) << 16 | 0x330e);
         Ok(())
-    };
-    all.raw_set("randomseed", lua.create_function(seed)?)
-}
+    }),
+];
 
 fn random(bounds: (Option<f64>, Option<f64>)) -> Result<f64> {
     const MODULUS: u64 = i32::MAX as u64;
@@ -27,7 +30,7 @@ fn random(bounds: (Option<f64>, Option<f64>)) -> Result<f64> {
         (Some(least), Some(most)) => (least.trunc(), most.trunc()),
     };
     if least > most {
-        return Err(Error::runtime("bad argument to 'random' (interval is empty)"));
+        return Err("bad argument to 'random' (interval is empty)".into());
     }
     Ok((fraction * (most - least + 1.0)).floor() + least)
 }

@@ -2,7 +2,7 @@
 
 use super::super::scripts::Scripts;
 use super::*;
-use crate::resp::Replies;
+use crate::resp::{Protocol, Replies};
 use kvorum_core::value::Item;
 
 /// Runs a text on the key `k` and the argument `7`. Commands answer with their words.
@@ -121,7 +121,7 @@ fn functions_take_as_many_arguments_as_lua_can_pass() {
 fn a_script_gets_any_number_of_keys_and_arguments_in_order() {
     let script = Scripts::default().load(b"return {#KEYS, #ARGV, KEYS, ARGV}", false).unwrap();
     let limits = Limits { time: Duration::from_secs(60), memory_bytes: MEMORY_MAX };
-    for count in [0, 1, PACKED_COUNT_MAX, PACKED_COUNT_MAX + 1, 20_000] {
+    for count in [0, 1, 256, 257, 20_000] {
         let words: Vec<Bytes> = (0..count).map(|number| number.to_string().into()).collect();
         let length = || Value::Integer(count as i64);
         let list = || Value::Array(words.iter().map(|word| Value::Bulk(word.to_vec())).collect());
@@ -263,10 +263,18 @@ fn a_script_that_takes_too_long_or_too_much_ends() {
 #[test]
 fn patterns_mean_what_they_mean_in_lua() {
     let probe = include_str!("patterns.lua");
-    let (mut compared, native) = (0, Lua::new());
+    let set_up = |frame: &Frame| frame.push_chunk("return loadstring(...)()", c"=native");
+    let (mut compared, mut native) = (0, State::new(|_| Ok(()), LOOK_EVERY, set_up).unwrap());
     for seed in 1..=60 {
         let text = format!("local seed = {}\n{probe}", seed * 7_919);
-        let wanted: String = native.load(&text).eval().unwrap();
+        let wanted = native.enter(MEMORY_MAX, &mut |_, _| Response::Null, |frame| {
+            frame.push_argument(0)?;
+            frame.push(LuaValue::String(text.as_bytes()))?;
+            frame.call(1, 1)?;
+            frame.pop(|value| answer_of(value, Protocol::V2))
+        });
+        let Ok(Value::Bulk(wanted)) = wanted else { panic!("{wanted:?}") };
+        let wanted = String::from_utf8(wanted).unwrap();
         let Value::Bulk(found) = eval(&text) else { panic!("{:?}", eval(&text)) };
         let found = String::from_utf8_lossy(&found).into_owned();
         for (wanted, found) in wanted.lines().zip(found.lines()) {
@@ -285,7 +293,7 @@ fn a_script_whose_time_ends_after_its_last_line_does_not_answer_with_success() {
     let limits = Limits { time: Duration::ZERO, memory_bytes: MEMORY_MAX };
     assert_eq!(run(&script, (&[], &[]), limits, &mut |_, _| Response::Ok), Err(Stop::TooLong));
     assert!(
-        MACHINE.with_borrow(|machine| machine.as_ref().is_some_and(|it| it.compiled.len() == 1)),
+        MACHINE.with_borrow(|machine| machine.as_ref().is_some_and(|it| it.compiled.numbers.len() == 1)),
         "the state is kept"
     );
 }
