@@ -68,7 +68,7 @@ impl Store {
             .take(slice_changes as usize)
             .map_while(|(change, behind)| (end < from + SLICE_BYTES).then(|| end = behind).map(|()| change));
         let removed = if offset.is_none() { &step.removed[..] } else { &[] };
-        self.push_changes(id, (copy, Some(step.id)), removed, &mut slice, None);
+        self.push_changes(id, (copy, Some(step.id)), removed, &mut slice, Some(&step));
         drop(slice);
         // The disk had room for it when it was stored.
         self.write(|| Purpose::Removal)?;
