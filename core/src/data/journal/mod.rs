@@ -580,7 +580,7 @@ impl Part for Journals {
             PartId::Listing => parts.reads.on_page(cx, &mut parts.responder, token, page),
             PartId::Import => parts.importer.on_page(cx, token, page),
             PartId::Expiry => {
-                let id = parts.upkeep.on_page(token);
+                let id = parts.upkeep.on_page(cx, token, page);
                 self.paxos.on_nudge(cx, parts, id, 0);
             }
             _ => self.paxos.on_page(cx, token, page),

@@ -5,6 +5,7 @@ use crate::data::context::Context;
 use crate::data::journal::clock::{slowest_ms, time_of};
 use crate::data::store::{JournalId, PageRange};
 use crate::value::{BEHIND_ENDS, BEHIND_FIELD_ENDS, Sweeping, Totals, end_record, field_end_record};
+use bytes::Bytes;
 
 /// Most keys that one step removes.
 const SWEPT_COUNT_MAX: u32 = 1_000;
@@ -37,6 +38,13 @@ pub fn sweep_range(cx: &Context, id: JournalId) -> Option<(PageRange, Sweeping)>
     let [from, to] = [&from, to].map(|key| cx.store.record_key(id, key));
     let limit = SWEPT_COUNT_MAX.min(cx.config().page_cells_max);
     Some((PageRange { from, to, limit, bytes_max: 1 << 20 }, sweeping))
+}
+
+/// Returns the engine key behind the entries that a sweep removes.
+pub fn key_behind(cx: &Context, id: JournalId, sweeping: &Sweeping) -> Bytes {
+    let end = (sweeping.through_ms.saturating_add(1), 0);
+    cx.store
+        .record_key(id, &if sweeping.of_fields { field_end_record(end, b"") } else { end_record(end, b"") })
 }
 
 /// Whether a key or a field may have expired at least `ago_ms` before the time of the slowest clock.

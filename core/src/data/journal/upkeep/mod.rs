@@ -3,6 +3,7 @@
 //!
 //! This part decides when a sweep is due. A method that returns journals asks for a step in each.
 
+mod budget;
 mod eviction;
 mod expiry;
 mod quotas;
@@ -16,12 +17,14 @@ use crate::data::context::Context;
 use crate::data::io::Tables;
 use crate::data::pending::{Continuations, PartId, Token};
 use crate::data::store::key::RECORD_PREFIX_BYTES;
-use crate::data::store::{ByJournal, JournalId, Paging};
+use crate::data::store::{ByJournal, JournalId, PageResult, Paging};
 use crate::data::timing::{IN_PLACE_TIME, SWEEP_EVERY};
 use crate::lsm::ScanPage;
 use crate::ring::CacheLimits;
 use crate::value::{Draft, Sweeping};
 use alloc::vec::Vec;
+use budget::SweepBudget;
+use bytes::Bytes;
 use eviction::Task;
 
 /// Most journals whose sweeps begin with one tick.
@@ -30,8 +33,9 @@ const SWEEP_COUNT_MAX: usize = 128;
 #[derive(Debug, Clone)]
 pub struct Upkeep {
     journals: ByJournal<Chores>,
-    /// The journals whose first expired keys are being read into a cache.
-    reads: Continuations<JournalId>,
+    /// The journals whose first expired keys are being read into a cache, each with the engine key behind those.
+    reads: Continuations<(JournalId, Bytes)>,
+    budget: SweepBudget,
 }
 
 /// The upkeep of one journal.
@@ -61,7 +65,11 @@ pub struct Sweep {
 
 impl Upkeep {
     pub fn new() -> Upkeep {
-        Upkeep { journals: ByJournal::default(), reads: Continuations::new(PartId::Expiry) }
+        Upkeep {
+            journals: ByJournal::default(),
+            reads: Continuations::new(PartId::Expiry),
+            budget: SweepBudget::default(),
+        }
     }
 
     /// Begins the sweeps of expired keys that are due in the journals that this node leads.
@@ -73,22 +81,34 @@ impl Upkeep {
                 && cx.owns(id.partition)
                 && is_led(cx, id)
         });
-        due.into_iter().take(SWEEP_COUNT_MAX).for_each(|id| self.begin_sweep(cx, id));
+        due.into_iter().take(SWEEP_COUNT_MAX).for_each(|id| self.budget.enqueue(id));
+        self.budget.renew();
+        self.begin_waiting(cx);
     }
 
-    /// Has the first expired keys read, so that the step finds them in a cache.
-    fn begin_sweep(&mut self, cx: &mut Context, id: JournalId) {
-        self.pause(id, cx.now().mono + SWEEP_EVERY);
-        if let Some((range, _)) = expiry::sweep_range(cx, id) {
-            cx.read_page(range, Paging::Plain, self.reads.add(id));
+    /// Begins the sweeps that the budget has room for. Each has its first expired keys read, so that its step
+    /// finds them in a cache.
+    fn begin_waiting(&mut self, cx: &mut Context) {
+        while let Some(id) = self.budget.begin_next() {
+            self.pause(id, cx.now().mono + SWEEP_EVERY);
+            match cx.owns(id.partition).then(|| expiry::sweep_range(cx, id)).flatten() {
+                Some((range, sweeping)) => {
+                    let token = self.reads.add((id, expiry::key_behind(cx, id, &sweeping)));
+                    cx.read_page(range, Paging::Plain, token);
+                }
+                None => self.budget.on_ended(id),
+            }
         }
     }
 
     /// Those keys have been read.
     #[must_use]
-    pub fn on_page(&mut self, token: Token) -> JournalId {
-        let id = self.reads.take(token);
+    pub fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) -> JournalId {
+        let (id, behind) = self.reads.take(token);
         self.journals.get_mut(id).is_due = true;
+        self.budget
+            .on_read(id, page.map_or(0, |page| page.entries.partition_point(|(key, _)| *key < behind)));
+        self.begin_waiting(cx);
         id
     }
 
@@ -122,17 +142,22 @@ impl Upkeep {
         self.journals.get_mut(id).has_swept = has_swept;
     }
 
-    /// That step is committed. If it has swept and that was not enough by far, the next sweep begins at once.
+    /// That step is committed. If it has swept and that was not enough by far, the next sweep need not wait for a tick.
     pub fn on_committed(&mut self, cx: &mut Context, id: JournalId) {
         let (totals, ago_ms) = (&cx.store.journal(id).state.summary.totals, SWEEP_EVERY.as_millis() / 2);
-        if self.journals.get_mut(id).has_swept && expiry::is_due(cx, id, totals, slowest_ms(cx), ago_ms) {
-            self.begin_sweep(cx, id);
+        if self.journals.get_mut(id).has_swept {
+            if expiry::is_due(cx, id, totals, slowest_ms(cx), ago_ms) {
+                self.budget.enqueue(id);
+            }
+            self.budget.on_ended(id);
+            self.begin_waiting(cx);
         }
     }
 
     /// This node has stopped leading a journal.
     pub fn cancel(&mut self, id: JournalId) {
         self.journals.get_mut(id).is_due = false;
+        self.budget.on_ended(id);
     }
 
     pub fn is_due(&self, id: JournalId) -> bool {
