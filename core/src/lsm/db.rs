@@ -37,6 +37,7 @@ use super::{
 use crate::base::Format;
 use crate::storage::{Space, Storage, StorageError, StorageErrorKind};
 use alloc::{
+    boxed::Box,
     collections::VecDeque,
     string::{String, ToString},
     sync::Arc,
@@ -625,7 +626,7 @@ impl Db {
 
     /// The same for a reader that only borrows the records. `Err` is the scan that has the page if it takes
     /// tables. The range must have no annotations.
-    pub(crate) fn lend_range(&mut self, mut range: ScanRange) -> Result<RangePage, Scan> {
+    pub(crate) fn lend_range(&mut self, mut range: ScanRange) -> Result<RangePage, Box<Scan>> {
         if range.from >= range.to {
             return Ok(RangePage::default());
         }

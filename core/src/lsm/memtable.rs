@@ -18,7 +18,7 @@ mod tree;
 use super::{
     annotations::{Annotations, annotations_key},
     batch::{Op, Ops},
-    entry::{Kind, TOUCH_COUNT, compare, touch},
+    entry::{Kind, TOUCH_COUNT, compare},
     ranges::Ranges,
     rows::Rows,
 };
@@ -28,6 +28,7 @@ use bytes::Bytes;
 use once_cell::race::OnceBox;
 use slots::Slots;
 pub(super) use slots::{Record, Shared, Slot};
+use smallvec::SmallVec;
 use tree::Tree;
 
 /// While this last part of a memtable fills, its records are copied out of their rows. All at once would hold everybody up.
@@ -261,7 +262,7 @@ impl Memtable {
     pub(super) fn touch(&self, found: &[u64], written: &[u64]) -> u64 {
         self.rows().touch(found) ^ self.tree.slots.touch(written)
     }
-    /// Every so many positions, loads the records that follow: in order of key they lie all over the arena.
+    /// Every so many positions, loads the records that follow.
     #[inline]
     pub(super) fn look_ahead(&self, position: Position) {
         let Some((leaf, index)) = position.filter(|(_, index)| (*index as usize).is_multiple_of(TOUCH_COUNT))
@@ -269,11 +270,7 @@ impl Memtable {
             return;
         };
         let numbers = self.sorted().unwrap_or_else(|| &self.tree.leaves[leaf as usize].numbers);
-        let mut records = [&[][..]; TOUCH_COUNT];
-        for (record, number) in records.iter_mut().zip(&numbers[index as usize..]) {
-            *record = &self.tree.slots.shared(*number).bytes;
-        }
-        core::hint::black_box(touch(&records));
+        self.tree.slots.touch_records(&numbers[index as usize..]);
     }
     /// The record of `key`, whose [`Memtable::hash`] is `hash`. For callers that found no row of it.
     #[inline]
@@ -302,21 +299,25 @@ impl Memtable {
         }
     }
 
-    /// The first records of `from..to`, or the last ones in reverse, whether they are in order or not.
+    /// The first records of `from..to`, or the last ones in reverse, whether they are in order or not. The
+    /// caller expects to take at least `expected_count` of them.
     #[inline]
     pub(super) fn records(
         &self,
         from: &[u8],
         to: &[u8],
-        limit: usize,
+        (expected_count, limit): (usize, usize),
         reverse: bool,
     ) -> impl Iterator<Item = Record<'_>> {
         let is_inside = move |record: &Record<'_>| match reverse {
             true => compare(record.key, from).is_ge(),
             false => compare(record.key, to).is_lt(),
         };
-        let numbers = self.numbers(from, Some(to), limit, reverse);
-        numbers.take(limit).map(|number| self.tree.slots.record(number)).take_while(is_inside)
+        let mut numbers = self.numbers(from, Some(to), limit, reverse).take(limit);
+        let first: SmallVec<[u32; TOUCH_COUNT]> =
+            numbers.by_ref().take(expected_count.min(TOUCH_COUNT)).collect();
+        self.tree.slots.touch_records(&first);
+        first.into_iter().chain(numbers).map(|number| self.tree.slots.record(number)).take_while(is_inside)
     }
 
     /// Merges the slots in the tree with the first `limit` of `from..to` that wait. Those in the tree go on
@@ -487,7 +488,7 @@ mod tests {
                     } else {
                         range().take(limit).map(|(key, _)| key).collect()
                     };
-                    let found = memtable.records(&from, &to, limit, reverse);
+                    let found = memtable.records(&from, &to, (limit / 2, limit), reverse);
                     assert!(found.map(|record| record.key).eq(expected), "seed {seed}");
                 }
                 if random.below(1_000) == 0 {

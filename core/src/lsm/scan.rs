@@ -13,7 +13,7 @@ use super::{
 };
 use crate::base::{PageWriter, RecordPage};
 use crate::storage::Storage;
-use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
+use alloc::{boxed::Box, collections::VecDeque, sync::Arc, vec::Vec};
 use bytes::{Bytes, BytesMut};
 
 /// Keys of a page are put together in pieces of this size: they are not whole in their blocks.
@@ -21,6 +21,9 @@ const KEYS_BYTES: usize = 2048;
 
 /// A page begins with room for at most so many records.
 const RESERVED_COUNT_MAX: u32 = 128;
+
+/// Gets the key and the value of a record, and the merge that stands at it.
+type Take<'a> = dyn FnMut(&[u8], &[u8], &Merge) + 'a;
 
 /// Makes keys of a page, many with one allocation.
 struct Keys(BytesMut);
@@ -122,7 +125,9 @@ impl Excerpt {
         let count_max = (range.limit.max(1) as usize).saturating_add(TOMBSTONE_COUNT_FREE + 1);
         let (mut page, mut tombstones) = (PageWriter::new(range.limit as usize), Vec::new());
         let (mut bytes, mut next) = (0, None);
-        for record in table.records(&range.from, &range.to, count_max, range.reverse) {
+        for record in
+            table.records(&range.from, &range.to, (range.limit as usize + 1, count_max), range.reverse)
+        {
             if range.is_full(page.count() - tombstones.len().min(TOMBSTONE_COUNT_FREE), bytes) {
                 next = Some(Bytes::copy_from_slice(record.key));
                 break;
@@ -202,12 +207,12 @@ impl Scan {
         mut range: ScanRange,
         is_partial: bool,
         places: Places<'_>,
-    ) -> Result<RangePage, Scan> {
+    ) -> Result<RangePage, Box<Scan>> {
         let active = Excerpt::of(places.active, &range);
         let has_older = !places.frozen.is_empty()
             || places.version.runs().any(|run| run.overlaps(&range.from, &range.to));
         if has_older || !active.copied.tombstones.is_empty() {
-            return Err(Scan { is_partial, ..Scan::with(range, active, places) });
+            return Err(Box::new(Scan { is_partial, ..Scan::with(range, active, places) }));
         }
         let end = end_of(&mut range, is_partial, active.next);
         Ok(RangePage { records: active.copied.records, end, wasteful: None })
@@ -258,7 +263,7 @@ impl Scan {
         &self,
         storage: &dyn Storage,
         cache: Cache<'_>,
-        take: &mut dyn FnMut(&[u8], &[u8], &Merge),
+        take: &mut Take<'_>,
     ) -> Result<(Option<Bytes>, u64), Error> {
         let range = &self.range;
         if range.from >= range.to {

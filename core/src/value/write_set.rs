@@ -8,8 +8,8 @@ use core::ops::Bound::{Excluded, Included};
 
 /// What a change takes in a step beside its key and its value, at most.
 pub(super) const CHANGE_BYTES: u64 = 8;
-/// From so many changes on, a lookup asks a Bloom filter first. In a large map most comparisons miss the CPU's caches.
-const FILTERED_COUNT_MIN: usize = 1_024;
+/// From so many changes on, a lookup asks a Bloom filter first. That costs less than comparing a few keys.
+const FILTERED_COUNT_MIN: usize = 32;
 const FILTER_BITS_PER_KEY: u32 = 10;
 
 /// Changes of records.

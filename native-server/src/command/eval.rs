@@ -86,7 +86,7 @@ fn load(
         return Ok(Plan::Run(Task::of_step(step.run_by(Some(local_run(None, session, node, now_ms))))));
     }
     check(&script).map_err(|why| err(why.trim_start_matches("ERR ").to_owned()))?;
-    out.bulk(scripts.load(text, true)?.name.as_bytes());
+    out.bulk(&scripts.load(text, true)?.name);
     share(&script, session, node);
     Ok(Plan::Answered)
 }

@@ -6,7 +6,7 @@ use super::{Miss, PageRange, Store};
 use crate::data::io::{Outbox, Tables};
 use crate::lsm::{self, RangePage, ScanPage, ScanRange};
 use crate::value::{Span, hash_of, key_head, key_record};
-use alloc::vec::Vec;
+use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 
 /// A page of elements ends with the one that reaches this size.
@@ -79,7 +79,7 @@ impl Store {
         span: &Span,
         reverse: bool,
         limit: u32,
-    ) -> Result<RangePage, lsm::Scan> {
+    ) -> Result<RangePage, Box<lsm::Scan>> {
         let (from, to) = (self.record_key(id, &span.from), self.record_key(id, &span.to));
         self.db.lend_range(ScanRange { from, to, limit, bytes_max: PAGE_BYTES, reverse })
     }

@@ -201,6 +201,19 @@ impl Slots {
         Record { key, value, kind: row.kind, slot: None }
     }
 
+    /// Loads up to [`TOUCH_COUNT`] records at once. In order of key they lie all over the memory.
+    #[inline]
+    pub(super) fn touch_records(&self, numbers: &[u32]) {
+        let mut records = [&[][..]; TOUCH_COUNT];
+        for (record, number) in records.iter_mut().zip(numbers) {
+            *record = match self.homes.at(*number) {
+                Home::Row(place) => self.rows.slot(*place),
+                _ => &self.shared(*number).bytes,
+            };
+        }
+        core::hint::black_box(touch(&records[..numbers.len().min(TOUCH_COUNT)]));
+    }
+
     #[inline]
     pub(super) fn key(&self, number: u32) -> &[u8] {
         match self.homes.at(number) {

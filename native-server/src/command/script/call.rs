@@ -74,13 +74,7 @@ impl Invocation<'_> {
 }
 
 fn call_of(script: &Script, keys: Vec<Bytes>, words: Vec<Bytes>) -> value::Script {
-    value::Script {
-        keys,
-        name: Bytes::copy_from_slice(script.name.as_bytes()),
-        text: script.text.clone(),
-        words,
-        only_reads: false,
-    }
+    value::Script { keys, name: script.name.clone(), text: script.text.clone(), words, only_reads: false }
 }
 
 /// `SCRIPT LOAD` as a call: it compiles the script, and answers with its name. The node that runs it keeps
@@ -116,8 +110,7 @@ impl Lua<'_> {
             Some(None) => return refused("NOPERM the user of the script does not exist any more"),
             user => user.flatten(),
         };
-        let script =
-            Script { name: String::from_utf8_lossy(&call.name).into_owned(), text: call.text.clone() };
+        let script = Script { name: call.name.clone(), text: call.text.clone() };
         let arguments = call.words.get(1..).unwrap_or_default();
         draft.charge(call.keys.iter().chain(arguments).map(|word| units_of(word.len())).sum())?;
         let limits = lua::Limits {

@@ -34,7 +34,7 @@ struct Machine {
 #[derive(Default)]
 struct Compiled {
     /// The numbers under which `glue.lua` keeps them, by name.
-    numbers: HashMap<String, usize>,
+    numbers: HashMap<Bytes, usize>,
     /// Of their texts. They share the memory of the state with the script that runs.
     bytes: usize,
 }
@@ -146,7 +146,8 @@ impl Compiled {
         frame.push(LuaValue::String(script.code()))?;
         frame.call(2, 0)?;
         self.bytes += script.text.len();
-        self.numbers.insert(script.name.clone(), number);
+        // The name may be a part of a large message.
+        self.numbers.insert(Bytes::copy_from_slice(&script.name), number);
         Ok(number)
     }
 }

@@ -7,6 +7,7 @@ use sha1::{Digest, Sha1};
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+const NAME_BYTES: usize = 40;
 /// Most scripts that were loaded for good, and their bytes.
 const LOADED_MAX: usize = 10_000;
 const LOADED_BYTES_MAX: usize = 64 << 20;
@@ -18,7 +19,7 @@ const PASSING_BYTES_MAX: usize = 16 << 20;
 #[derive(Debug)]
 pub struct Script {
     /// The SHA-1 of its text in hexadecimal digits.
-    pub name: String,
+    pub name: Bytes,
     /// Lua 5.1.
     pub text: Bytes,
 }
@@ -68,7 +69,7 @@ pub struct Scripts(Mutex<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
-    loaded: HashMap<String, Arc<Script>>,
+    loaded: HashMap<Bytes, Arc<Script>>,
     loaded_bytes: usize,
     passing: Recent,
     /// Loaded at other nodes. They have a limit of their own, so that they cannot make a `SCRIPT LOAD` fail here.
@@ -80,9 +81,9 @@ struct Known {
 /// Scripts of which the oldest are forgotten at a limit.
 #[derive(Debug, Default)]
 struct Recent {
-    scripts: HashMap<String, Arc<Script>>,
+    scripts: HashMap<Bytes, Arc<Script>>,
     bytes: usize,
-    order: VecDeque<String>,
+    order: VecDeque<Bytes>,
 }
 
 impl Recent {
@@ -99,8 +100,8 @@ impl Recent {
 }
 
 /// The name of a text.
-pub fn name_of(text: &[u8]) -> String {
-    kvorum_core::base::to_hex(&Sha1::digest(text))
+pub fn name_of(text: &[u8]) -> Bytes {
+    kvorum_core::base::to_hex(&Sha1::digest(text)).into()
 }
 
 impl Scripts {
@@ -135,11 +136,12 @@ impl Scripts {
     }
     /// The script of that name, in any case.
     pub fn get(&self, name: &[u8]) -> Option<Arc<Script>> {
-        let name = std::str::from_utf8(name).ok()?.to_ascii_lowercase();
+        let mut name = <[u8; NAME_BYTES]>::try_from(name).ok()?;
+        name.make_ascii_lowercase();
         let find = |known: &mut Known| {
             [&known.loaded, &known.passing.scripts, &known.copies.scripts]
                 .iter()
-                .find_map(|all| all.get(&name).cloned())
+                .find_map(|all| all.get(&name[..]).cloned())
         };
         self.with(find)
     }
@@ -201,7 +203,7 @@ mod tests {
         for number in 1..=PASSING_MAX + 1 {
             scripts.load(format!("return {number}").as_bytes(), false).unwrap();
         }
-        let is_known = |text: &str| scripts.get(name_of(text.as_bytes()).to_uppercase().as_bytes()).is_some();
+        let is_known = |text: &str| scripts.get(&name_of(text.as_bytes()).to_ascii_uppercase()).is_some();
         assert!(is_known("return 0") && !is_known("return 1") && is_known("return 2"));
         scripts.clear();
         assert!(!is_known("return 0"));
@@ -211,7 +213,7 @@ mod tests {
     fn copies_forget_the_oldest_and_leave_room_for_own_scripts() {
         let scripts = Scripts::default();
         (0..=LOADED_MAX).for_each(|number| scripts.keep_copy(format!("return {number}").into()));
-        let is_known = |text: &str| scripts.get(name_of(text.as_bytes()).as_bytes()).is_some();
+        let is_known = |text: &str| scripts.get(&name_of(text.as_bytes())).is_some();
         assert!(!is_known("return 0") && is_known("return 1"));
         assert!(scripts.load(b"return 'own'", true).is_ok());
         assert_eq!(scripts.count(), LOADED_MAX + 1);
@@ -222,12 +224,12 @@ mod tests {
     fn the_texts_of_eval_are_bounded_in_bytes() {
         let scripts = Scripts::default();
         let mebibyte = |number: u8| vec![number; 1 << 20];
-        let is_known = |number| scripts.get(name_of(&mebibyte(number)).as_bytes()).is_some();
+        let is_known = |number| scripts.get(&name_of(&mebibyte(number))).is_some();
         for number in 0..20 {
             scripts.load(&mebibyte(number), false).unwrap();
         }
         assert!(!is_known(3) && is_known(4) && is_known(19));
         let longest = scripts.load(&vec![b' '; PASSING_BYTES_MAX], false).unwrap();
-        assert!(!is_known(19) && scripts.get(longest.name.as_bytes()).is_some());
+        assert!(!is_known(19) && scripts.get(&longest.name).is_some());
     }
 }

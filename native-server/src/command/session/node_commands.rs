@@ -1,6 +1,7 @@
 //! What a connection remembers of the `SCRIPT`, `CONFIG`, `CLIENT` and `ACL` commands in its open `MULTI`.
 
 use crate::command::arguments::{CommandError, err};
+use bytes::Bytes;
 use std::collections::BTreeSet;
 
 /// `EXEC` answers them all in one turn of its data thread.
@@ -15,14 +16,14 @@ pub struct NodeCommands {
 
 impl NodeCommands {
     /// Adds a command, with the name of its script if it is a `SCRIPT LOAD`.
-    pub fn add(&mut self, script_name: Option<String>) -> Result<(), CommandError> {
+    pub fn add(&mut self, script_name: Option<Bytes>) -> Result<(), CommandError> {
         if self.count == COUNT_MAX {
             return Err(err(format!(
                 "a transaction is limited to {COUNT_MAX} SCRIPT, CONFIG, CLIENT and ACL commands"
             )));
         }
         self.count += 1;
-        self.script_names.extend(script_name.map(String::into_bytes));
+        self.script_names.extend(script_name.map(Vec::from));
         Ok(())
     }
 

@@ -6,12 +6,19 @@ use crate::data::store::JournalId;
 use crate::data::timing::IN_PLACE_TIME;
 use crate::lsm::TOUCH_COUNT;
 use crate::value::{Draft, Interpreter, Stop, Transaction, Verdict};
+use smallvec::SmallVec;
+
+/// More records would push the first ones out of the processor's caches again.
+const PREFETCHED_COUNT_MAX: usize = 1_024;
 
 /// Loads the records of a batch into the processor's caches, so that their misses overlap.
 pub fn prefetch(cx: &mut Context, id: JournalId, transactions: &[Transaction]) {
-    for chunk in transactions.chunks(TOUCH_COUNT) {
-        cx.prefetch(0, chunk, |it| Some((id.keyspace, it.key(), it.may_write())));
+    let mut wanted = SmallVec::<[_; TOUCH_COUNT]>::new();
+    for transaction in transactions {
+        let (is_write, room) = (transaction.may_write(), PREFETCHED_COUNT_MAX - wanted.len());
+        transaction.keys().take(room).for_each(|key| wanted.push((id.keyspace, &key[..], is_write)));
     }
+    wanted.chunks(TOUCH_COUNT).for_each(|chunk| cx.prefetch(0, chunk, |it| Some(*it)));
 }
 
 /// Runs transactions in their order, until one is stopped or they have used up their room or their time.

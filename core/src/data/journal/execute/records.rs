@@ -175,7 +175,7 @@ impl<A: Access> Records for Source<'_, '_, A> {
         let page = match self.shard.with(|cx, _| cx.store.records_in(self.id, span, reverse, limit))? {
             Ok(page) => page,
             Err(scan) => {
-                let (range, missed) = (scan.range(), || Missed::Range(scan.clone()));
+                let (range, missed) = (scan.range(), || Missed::Range((*scan).clone()));
                 let run = |storage: &dyn Storage, cache: &dyn CacheShards| scan.run_lending(storage, cache);
                 let Some(page) = self.read((&range.from, &range.to), run, missed)? else {
                     return Ok(RecordPage::default());

@@ -74,5 +74,5 @@ fn sha1hex(frame: &Frame) -> Result {
     }
     let text = arguments::text(frame, 0)?;
     count_work(text.len())?;
-    frame.push(Value::String(name_of(&text).as_bytes()))
+    frame.push(Value::String(&name_of(&text)))
 }
