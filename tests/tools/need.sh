@@ -73,6 +73,7 @@ for what in "$@"; do
       ;;
     node) has node || { echo "Node 20 is needed: see https://nodejs.org" >&2; exit 1; } ;;
     faketime) has faketime || apt faketime ;;
+    valgrind) has valgrind || apt valgrind ;;
     curl) has curl || apt curl ;;
     redis-cli) has redis-cli || apt redis-tools ;;
     redis-server)

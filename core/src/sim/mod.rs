@@ -45,7 +45,7 @@ pub use script::{
 };
 pub use traffic::Traffic;
 pub use verdict::{Checker, Verdict, Violation, ViolationPicture, checker_of};
-#[cfg(test)]
-pub(crate) use workloads::Teller;
 pub use workloads::{CallEnd, CallNumber, Guest, GuestAnswer, SubmitError, commands};
+#[cfg(test)]
+pub(crate) use workloads::{Teller, audit_script};
 pub use world::{Flight, LAST_ANSWERS, Rest, World};

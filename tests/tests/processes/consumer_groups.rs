@@ -69,6 +69,24 @@ fn a_waiting_consumer_writes_nothing_and_ends_with_an_entry_its_group_or_its_key
 }
 
 #[test]
+fn one_step_with_many_entries_serves_as_many_waiting_consumers() {
+    const COUNT: usize = 240;
+    let cluster = Cluster::start(4, &FLAGS);
+    let mut other = client(&cluster[0], "1");
+    ask(&mut other, "XGROUP CREATE s g $ MKSTREAM");
+    let wait = |at| {
+        blocked(
+            &cluster[at % 4],
+            at / 4 + 1,
+            &format!("XREADGROUP GROUP g c{at} COUNT 1 BLOCK 0 STREAMS s >"),
+        )
+    };
+    let mut consumers: Vec<Client> = (0..COUNT).map(wait).collect();
+    converse(&mut other, &format!("EVAL for~i=1,{COUNT}~do~redis.call('XADD','s',i,'f','v')~end 1 s => nil"));
+    assert_eq!(consumers.iter_mut().map(next).collect::<BTreeSet<_>>().len(), COUNT);
+}
+
+#[test]
 fn no_pending_entry_is_lost_when_each_node_dies_with_its_consumer() {
     let mut cluster = Cluster::start(3, &FLAGS);
     fill(&mut client(&cluster[0], "1"), "s", 400);

@@ -2,6 +2,7 @@
 //!
 //! Tier: quick
 
+use crate::journals::converse;
 use crate::one_redis::FLAGS;
 use crate::transactions::pipeline;
 use kvorum_tests::cluster::Cluster;
@@ -15,6 +16,23 @@ fn assert_rising(times: &[Reply]) {
     let number = |time: &Reply, at: usize| time.items()[at].text().unwrap().parse::<u64>().unwrap();
     let times: Vec<_> = times.iter().map(|time| (number(time, 0), number(time, 1))).collect();
     assert!(times.len() >= 100 && times.is_sorted_by(|one, next| one < next), "{times:?}");
+}
+
+#[test]
+fn read_only_scripts_take_no_step_and_see_the_last_write() {
+    let cluster = Cluster::start(3, &FLAGS);
+    let mut clients = [0, 1, 2].map(|index| cluster[index].client());
+    let step_count = || (0..3).map(|index| cluster[index].metric("kvorum_steps_total")).sum::<f64>();
+    for value in 0..20 {
+        converse(&mut clients[value % 3], &format!("SET other {value} => OK"));
+        for client in &mut clients {
+            converse(
+                client,
+                &format!("EVAL_RO return(redis.call('GET','other')) 1 k => {value}\n").repeat(10),
+            );
+        }
+    }
+    assert!(step_count() < 100.0, "{} steps", step_count());
 }
 
 #[test]

@@ -4,16 +4,17 @@ use super::world::{PATIENCE, World};
 use crate::base::Micros;
 use crate::data::{Op, Refusal, Reply};
 use crate::message::{DataMessage, JournalMessage as Message};
+use crate::sim::audit_script;
 use crate::value::{Call, Item, Response};
 use alloc::vec::Vec;
 
-fn call(line: &str) -> Op {
+pub(super) fn call(line: &str) -> Op {
     let (name, words) = line.split_once(' ').unwrap();
     Op::call(Call::of(name, &words.split(' ').map(str::as_bytes).collect::<Vec<_>>()))
 }
 
 /// Returns the reply, and how many milliseconds it took. A message takes one.
-fn ask(world: &mut World, at: u16, op: Op) -> (Reply, u64) {
+pub(super) fn ask(world: &mut World, at: u16, op: Op) -> (Reply, u64) {
     let request = world.ask(at, 0, op);
     for time_ms in 1..PATIENCE.as_millis() {
         world.run(1);
@@ -46,6 +47,19 @@ fn fifty_reads_take_one_round_trip_and_no_step() {
     world.set_protocol(6);
     assert_eq!(ask(&mut world, other, batch()), (expected, 4), "one more trip leads to an owner");
     assert_eq!(step_count(&mut world), 2);
+}
+
+#[test]
+fn a_read_only_script_takes_no_step_at_any_node() {
+    let mut world = World::strong(4, 3);
+    ask(&mut world, 0, call("set {b0}1 seen"));
+    let before = step_count(&mut world);
+    for at in 0..4 {
+        let reply = ask(&mut world, at, audit_script(0)).0;
+        let Some(Response::Script(answer)) = reply.response() else { panic!("{reply:?}") };
+        assert!(answer.windows(4).any(|part| part == b"seen"), "through {at}");
+    }
+    assert_eq!(step_count(&mut world), before);
 }
 
 #[test]

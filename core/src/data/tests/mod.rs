@@ -16,10 +16,12 @@ mod strong;
 mod batches;
 mod catch_up;
 mod large_steps;
+mod loads;
 mod pressure;
 mod registers;
 mod replica;
 mod stalls;
+mod waiters;
 
 mod anti_entropy;
 mod checkpoint;

@@ -7,7 +7,7 @@
 
 use super::Workload;
 use super::context::{Context, Pending};
-use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
+use crate::base::{BTreeMap, KeyspaceId, Micros, Random, Reader, Writer};
 use crate::command::{Lanes, Moment, Scope, Start, Work};
 use crate::data::{Audit, Op, Reply, call_from_script, read_cell, version_of};
 use crate::ring::ClusterView;
@@ -74,6 +74,12 @@ fn calls_of(bank: usize, number: u32, Transfer { from, to, amount }: Transfer) -
     ]
 }
 
+/// Reads the ledger and all balances.
+fn read_of(bank: usize) -> Call {
+    let keys = [None].into_iter().chain((0..ACCOUNT_COUNT).map(Some)).map(|account| key(bank, account));
+    Call::of("mget", &keys.collect::<Vec<_>>().iter().map(|key| &key[..]).collect::<Vec<_>>())
+}
+
 fn balance_of(value: &[u8]) -> i64 {
     crate::value::integer(value).unwrap_or(0)
 }
@@ -83,10 +89,20 @@ pub(crate) fn long_script(key: Bytes, work_ms: u32) -> Op {
     script_on(key, &work_ms.to_le_bytes())
 }
 
+/// A read-only script that reads a whole bank, and declares only its ledger.
+pub(crate) fn audit_script(bank: usize) -> Op {
+    script_on(key(bank, None), &[bank as u8])
+}
+
 fn script_on(key: Bytes, word: &[u8]) -> Op {
     let (name, text) = (Bytes::from_static(b"teller"), Bytes::from_static(b"the text of the teller"));
-    let script =
-        Script { keys: vec![key], name, text, words: vec![Bytes::copy_from_slice(word)], only_reads: false };
+    let script = Script {
+        keys: vec![key],
+        name,
+        text,
+        words: vec![Bytes::copy_from_slice(word)],
+        only_reads: word.len() == 1,
+    };
     Op::Run(Transaction::of([Command::Script(script.into())]).into())
 }
 
@@ -95,8 +111,8 @@ fn work(draft: &mut Draft<'_>, ms: u32) -> Result<(), Bytes> {
     (0..ms).try_for_each(|_| draft.charge(UNITS_IN_MS)).map_err(|_| Bytes::new())
 }
 
-/// Runs the two scripts of the simulator. One is [`long_script`]. The other is a transfer, if the account covers it. That declares only the
-/// ledger, and answers with the length of that, or with nothing.
+/// Runs the scripts of the simulator: [`long_script`], [`audit_script`], and a transfer, if the account covers it.
+/// That declares only the ledger, and answers with the length of that, or with nothing.
 pub struct Teller;
 
 impl Interpreter for Teller {
@@ -105,6 +121,12 @@ impl Interpreter for Teller {
             // The change comes first, so that it has to be taken back when the script becomes a job.
             call_from_script(script, draft, Call::of("incr", &[key])).map(drop).map_err(|_| Bytes::new())?;
             return work(draft, u32::from_le_bytes([a, b, c, d])).map(|()| Bytes::new());
+        }
+        if let Some(&[bank]) = script.words.first().map(|word| &word[..]) {
+            let all = call_from_script(script, draft, read_of(bank.into())).ok().and_then(Result::ok);
+            let mut answer = Vec::new();
+            all.ok_or(Bytes::new())?.encode(&mut Writer(&mut answer));
+            return Ok(answer.into());
         }
         let Some(&[bank, from, to, amount, a, b, c, d]) = script.words.first().map(|word| &word[..]) else {
             return Err(Bytes::new());
@@ -146,17 +168,10 @@ impl Banks {
         (Asked::Transfer(number, length), Op::Run(Box::new(transaction)))
     }
 
-    fn draw(&mut self, bank: usize) -> (Asked, Op) {
+    fn draw(&mut self, bank: usize, has_protocol_6: bool) -> (Asked, Op) {
         match self.random.below(10) {
-            0..3 => {
-                let keys =
-                    [None].into_iter().chain((0..ACCOUNT_COUNT).map(Some)).map(|account| key(bank, account));
-                let keys: Vec<Bytes> = keys.collect();
-                (
-                    Asked::Read,
-                    Op::call(Call::of("mget", &keys.iter().map(|key| &key[..]).collect::<Vec<_>>())),
-                )
-            }
+            0 if has_protocol_6 => (Asked::Read, audit_script(bank)),
+            0..3 => (Asked::Read, Op::call(read_of(bank))),
             3..5 => (Asked::Watch, Op::Get { key: key(bank, None), r: None }),
             5 => self.multi(bank, None),
             6 => {
@@ -207,6 +222,10 @@ impl Banks {
         let judged = match (asked, reply) {
             (_, Reply::Refused(refusal)) if refusal.is_in_doubt() => Ok(()),
             (Asked::Read, Reply::Ran(all)) => {
+                let all = match all.first() {
+                    Some(Response::Script(answer)) => Response::decode(&mut Reader::new(answer)).ok(),
+                    other => other.cloned(),
+                };
                 let items = all.iter().flat_map(Response::items).skip(1);
                 let mut values = items.map(|item| if let Item::Bulk(value) = item { value } else { &[] });
                 let numbers = values.next().unwrap_or_default();
@@ -270,7 +289,9 @@ impl Workload for Banks {
         if cx.cluster.load > 0 {
             let bank = self.random.below(BANK_COUNT as u64) as usize;
             let count = if self.random.chance(1, 4) { self.random.between(2, 6) } else { 1 };
-            let drawn = (0..count).map(|_| self.draw(bank)).collect();
+            let has_protocol_6 =
+                cx.cluster.hosts.iter().any(|host| host.view().is_some_and(|view| view.allows_protocol_6()));
+            let drawn = (0..count).map(|_| self.draw(bank, has_protocol_6)).collect();
             self.ask_bank(cx, bank, drawn);
             let pause = Micros(self.random.below(count * 4_000_000 / u64::from(cx.cluster.load) + 1));
             cx.tick_after(pause);

@@ -18,6 +18,8 @@ mod workers;
 mod write_once;
 
 pub(crate) use bank::Teller;
+#[cfg(test)]
+pub(crate) use bank::audit_script;
 pub use calls::{CallEnd, CallNumber, commands};
 pub(super) use context::{Context, sender_of};
 pub use guest::{Guest, GuestAnswer, SubmitError};

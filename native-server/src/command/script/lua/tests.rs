@@ -8,9 +8,14 @@ use kvorum_core::value::Item;
 /// Runs a text on the key `k` and the argument `7`. Commands answer with their words.
 fn eval(text: &str) -> Value {
     let script = Scripts::default().load(text.as_bytes(), false).unwrap();
+    let is_in_valgrind = std::env::var("LD_PRELOAD").is_ok_and(|libraries| libraries.contains("vgpreload"));
+    let time = Duration::from_millis(if is_in_valgrind { 60_000 } else { 200 });
+    eval_within(&script, Limits { time, memory_bytes: MEMORY_MAX })
+}
+
+fn eval_within(script: &Script, limits: Limits) -> Value {
     let (keys, arguments) = ([Bytes::from_static(b"k")], [Bytes::from_static(b"7")]);
-    let limits = Limits { time: Duration::from_millis(200), memory_bytes: MEMORY_MAX };
-    run(&script, (&keys, &arguments), limits, &mut |words, _| match &words[0][..] {
+    run(script, (&keys, &arguments), limits, &mut |words, _| match &words[0][..] {
         b"fail" => Response::error("CODE no"),
         b"ok" => Response::Ok,
         b"nil" => Response::Null,
@@ -257,6 +262,40 @@ fn a_script_that_takes_too_long_or_too_much_ends() {
     }
     problem("local t = {} while true do t[#t + 1] = ('x'):rep(10000) .. #t end");
     assert_eq!(eval("return 1"), Value::Integer(1));
+}
+
+/// `make valgrind` runs this, to find what an error leaks or leaves dangling.
+#[test]
+fn memory_may_end_at_each_allocation() {
+    for text in [
+        "return redis.call('x', KEYS[1], 3.5, ARGV[1])",
+        "redis.setresp(3) return {redis.pcall('fail'), redis.call('ok'), {map = {a = {set = {b = true}}}}}",
+        r#"return cjson.encode(cjson.decode('[1, "two\\n", {"three": [null, true]}]'))"#,
+        "return {cmsgpack.unpack(cmsgpack.pack({1, 'two', {three = 3.5}}, 'four'))}",
+        "return {struct.unpack('>Hs', struct.pack('>Hs', 7, 'text')), bit.tohex(255), redis.sha1hex('a')}",
+        "return {('one two'):gsub('(%a+)', function(word) return word:upper() .. redis.call('x')[1] end)}",
+        "local t = {} for word in ('c b a'):gmatch('%a') do t[#t + 1] = word end table.sort(t) return t",
+        "return select(2, pcall(cjson.decode, '[1, {'))",
+    ] {
+        let (script, wanted) = (Scripts::default().load(text.as_bytes(), false).unwrap(), eval(text));
+        let mut refused_count = 0;
+        // No object of Lua has fewer than 16 bytes, so each allocation is once the first that finds no room.
+        for room in (0..).step_by(16) {
+            assert_eq!(eval("collectgarbage() collectgarbage() return 1"), Value::Integer(1));
+            let used = MACHINE.with_borrow_mut(|machine| {
+                let machine = machine.as_mut().unwrap();
+                machine.compiled = Compiled::default();
+                machine.state.used_bytes()
+            });
+            match eval_within(&script, Limits { time: Duration::from_secs(60), memory_bytes: used + room }) {
+                answer if answer == wanted => break,
+                Value::Error(why) => assert!(why.ends_with(b"memory"), "{text}: {}", why.escape_ascii()),
+                answer => assert_eq!(answer, self::text(NO_MEMORY), "{text}"),
+            }
+            refused_count += 1;
+        }
+        assert!(refused_count > 20, "{text}: {refused_count}");
+    }
 }
 
 /// The functions that use patterns are our own: they do what those of Lua do, with texts and patterns by chance.
