@@ -64,7 +64,7 @@ ci-steps:
 	@$(SIDE_BY_SIDE) fmt tidy lint clippy no-std unit-server unit-wasm soak-ci sabotage-recorded wasm-test page-test
 	@$(MAKE) process-test
 test-long-steps:
-	@$(SIDE_BY_SIDE) optimized-server tarball soak-long sabotage-long unit-core-long fuzz-short long-test-tools released-server
+	@$(SIDE_BY_SIDE) optimized-server tarball soak-long sabotage-long unit-core-long fuzz-short valgrind long-test-tools released-server
 	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) wasm-test-long page-test-long
 	@$(MAKE) tarball-test
 	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_FORMER_BIN="$(CURDIR)/target/released/$(RELEASED)/kvorum" \
@@ -88,6 +88,7 @@ unit-wasm: | no-std
 no-std: | store-module
 page-test-browser: | page-check
 else
+valgrind: | long-test-tools
 # wasm-pack then finds the modules compiled.
 tarball: | store-module
 endif
@@ -177,15 +178,20 @@ no-std: rust-tools ## The core compiles without std, for bare metal
 
 # ---- Rust tests
 
-.PHONY: unit-core unit-core-long unit-server unit-wasm process-build process-test fuzz-short
+.PHONY: unit-core unit-core-long unit-server valgrind unit-wasm process-build process-test fuzz-short
 unit-core:
 	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-core --lib -- $(TEST)'
 unit-core-long:
 	$(STEP) 'KVORUM_TESTS=long $(CARGO) test --quiet --locked -p kvorum-core --lib'
 # Optimizing the server once more takes longer than these tests run without it. Unoptimized code needs more stack.
+SERVER_TESTS = RUST_MIN_STACK=16777216 $(CARGO) test --quiet --config profile.dev.package.kvorum-server.opt-level=0 $(NATIVE) --lib
 unit-server:
-	$(STEP) 'RUST_MIN_STACK=16777216 $(CARGO) test --quiet --config profile.dev.package.kvorum-server.opt-level=0 $(NATIVE) \
-		--lib -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
+	$(STEP) '$(SERVER_TESTS) -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
+VALGRIND := valgrind --quiet --error-exitcode=9 --leak-check=full --errors-for-leak-kinds=definite --show-leak-kinds=definite
+# The tests that are left out measure time, or take many minutes there.
+valgrind: ## The tests of the bridge to Lua under valgrind
+	$(BUILD) '$(NEED) valgrind'
+	$(STEP) '$(SERVER_TESTS) --config "target.\"cfg(all())\".runner = \"$(VALGRIND)\"" -- script::lua --skip long --skip patterns'
 unit-wasm:
 	$(STEP) '$(CARGO) test --quiet $(UNOPTIMIZED) --locked -p kvorum-wasm --lib -- $(TEST)'
 
