@@ -13,6 +13,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 BEGIN, END = "<!-- Written by tests/peers/summary.py. -->\n", "<!-- End of the written part. -->\n"
 LIMIT = r"^- \*\*Data that outgrows `--memory`.*$"
+PEERS = ("Valkey", "Kvrocks")
 SLOW_DISK = ("disk of 500 µs: GETs / Kvrocks", "disk of 500 µs: SETs / Kvrocks")
 
 Row = dict[str, str]
@@ -37,36 +38,34 @@ def table_after(words: str, results: str) -> list[Row]:
     return [dict(zip(head, row)) for row in rows]
 
 
-def target_cells(results: str, column: str, *rows: str) -> list[float]:
-    """The numbers of these rows of the targets; none unless all of them are measured."""
-    table = {row["row"]: row for row in table_after("## Targets", results)}
+def special_cells(results: str, column: str, *rows: str) -> list[float]:
+    """The numbers of these rows of the special loads; none unless all of them are measured."""
+    table = {row["row"]: row for row in table_after("## Special loads", results)}
     if missing := [row for row in rows if row not in table]:
-        raise SystemExit(f"tests/peers/RESULTS.md has no target `{missing[0]}`: adapt summary.py")
+        raise SystemExit(f"tests/peers/RESULTS.md has no row `{missing[0]}`: adapt summary.py")
     return [number(table[row][column]) for row in rows] if all(table[row]["Kvorum"] for row in rows) else []
 
 
 def limit(results: str) -> str:
     figures = "to read and write at random"
-    if rates := target_cells(results, "Kvorum", *SLOW_DISK, "in memory: GETs at pipeline 1 / Valkey"):
+    if rates := special_cells(results, "Kvorum", *SLOW_DISK, "in memory: GETs at pipeline 1 / Valkey"):
         gets, sets, resident = (f"{float(f'{rate:.2g}'):,.0f}" for rate in rates)
         figures += (
             f". With 10 million keys in 128 MiB and a disk of 500 µs, a shard serves {gets} GETs or {sets} SETs a second to 50 "
             f"clients; from memory, one core serves {resident} GETs"
         )
-    return f"- **Data that outgrows `--memory` is slower** {figures}: [figures](tests/peers/RESULTS.md#targets)."
+    return f"- **Data that outgrows `--memory` is slower** {figures}: [figures](tests/peers/RESULTS.md#special-loads)."
 
 
 def best_and_worst(page: str) -> list[str]:
-    """Among the rows that compare with another store."""
-
-    def lead(row: Row) -> float:
-        return number(row["measured"]) ** (-1 if "time" in row["row"] else 1)
-
-    rows = sorted((row for row in table_after("| row |", page) if re.search(r"/ \w+$", row["row"])), key=lead)
-    lines = ["| of the [benchmarks](docs/bench.md) | load | against | ratio |", "| --- | --- | --- | --: |"]
-    for rank, row in (("the best", rows[-1]), ("the worst", rows[0])):
-        lines.append(f"| {rank} | {row['row'].replace(' / ', ' | ')} | {number(row['measured']):.2f} |")
-    return lines
+    """Each row counts against its stronger peer, which is the one with the lower ratio."""
+    ranked = []
+    for title in re.findall(r"^## (.*)\n\n\| load \|", page, re.MULTILINE):
+        for row in table_after(f"## {title}\n", page):
+            ratio, peer = min((number(row[f"{peer} / Kvorum"]), peer) for peer in PEERS if row[peer])
+            ranked.append((ratio, f"{title[0].lower()}{title[1:]}: {row['load']} | {peer} | {ratio:.2f}"))
+    head = "| of the [benchmarks](docs/bench.md) | load | the stronger peer | its CPU time / Kvorum's |"
+    return [head, "| --- | --- | --- | --: |", f"| the best | {max(ranked)[1]} |", f"| the worst | {min(ranked)[1]} |"]
 
 
 def main(arguments: list[str]) -> None:

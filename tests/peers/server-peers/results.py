@@ -42,45 +42,37 @@ def first_match(pattern: str, text: str) -> str:
     return found[1] if found else "unknown"
 
 
-def circumstances(group: Group) -> dict[str, str]:
+def peer_version(program_name: str) -> str:
+    program = Path(peer_program(program_name))
+    # Valkey's package links `redis-server` to its own.
+    name = "valkey" if "valkey" in program.resolve().name else program_name.removesuffix("-server")
+    version = first_match(r"(\d+\.\d+\.\d+)", output_of(str(program), "--version"))
+    return f"{name if name == 'etcd' else name.capitalize()} {version}"
+
+
+def circumstances(*peers: str) -> dict[str, str]:
     cpu = first_match(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
     gib = int(first_match(r"MemTotal:\s*(\d+)", Path("/proc/meminfo").read_text())) >> 20
-    peer = ""
-    if group.peer:
-        program = Path(peer_program(group.peer))
-        # Valkey's package links `redis-server` to its own.
-        name = "valkey" if "valkey" in program.resolve().name else group.peer.removesuffix("-server")
-        peer = name.capitalize() + " " + first_match(r"(\d+\.\d+\.\d+)", output_of(str(program), "--version"))
     kernel = first_match(r"([\d.]+)", platform.release())
     return {
         "date": time.strftime("%Y-%m-%d", time.gmtime()),
         "commit": output_of("git", "-C", str(ROOT), "rev-parse", "--short=12", "HEAD") or "unknown",
         "machine": f"{len(CORES)} cores of {cpu}, {gib} GiB, Linux {kernel}",
-        "peer": peer,
+        "peer": ", ".join(peer_version(peer) for peer in peers if peer),
     }
 
 
 def measure_and_keep(group: Group) -> None:
-    about = circumstances(group)
+    about = circumstances(group.peer)
     figures = {row.words: asdict(figure) for row, figure in group.measure().items()}
     RESULTS.mkdir(parents=True, exist_ok=True)
     group.file.write_text(json.dumps({"about": about, "figures": figures}, indent=1))
 
 
-def page(groups: Sequence[Group]) -> str:
-    """The same for groups that were measured in one run: one table, and one line about it."""
-    abouts = [json.loads(group.file.read_text())["about"] for group in groups]
-    if len({(about["commit"], about["machine"]) for about in abouts}) > 1:
-        raise SystemExit("the commit has changed during the run")
-    peers = ", ".join(dict.fromkeys(about["peer"].replace("Etcd", "etcd") for about in abouts if about["peer"]))
-    rows, about = table(groups).partition("\n\n")[0], abouts[0]
-    return f"{rows}\n\nMeasured on {about['date']} at commit {about['commit'][:8]}, on {about['machine']}; {peers}."
-
-
 def table(groups: Sequence[Group], written: str = "") -> str:
     """Markdown of the last results of these groups. One without results keeps its rows of the table that was `written` before."""
     old_lines = {line.split(" | ")[0][2:]: line for line in written.splitlines() if line.startswith("| ")}
-    lines = ["| row | measured | wanted | met | Kvorum | divided by |", "| --- | --: | --: | --- | --: | --: |"]
+    lines = ["| row | measured | Kvorum | divided by |", "| --- | --: | --: | --: |"]
     abouts = [f"| group | {' | '.join(ABOUT)} |", "| --- " * (1 + len(ABOUT)) + "|"]
     for group in groups:
         figures = {}

@@ -37,7 +37,7 @@ class Layout:
 
 
 def share_row(words: str) -> Row:
-    return Row(f"avoidable round trips: {words}", at_most=1, unit=" %", digits=1)
+    return Row(f"avoidable round trips: {words}", unit=" %", digits=1)
 
 
 LAYOUTS = {

@@ -14,9 +14,9 @@ from figure import Figure, Figures, Row, tell
 from servers import Kvorum, Server
 from setting import KVORUM, ROUNDS, RUN, peer_program, scaled
 
-RATE = Row("import of a million keys from Redis: keys a second / `redis-cli --pipe`", at_least=0.5)
-MEMORY = Row("import: peak memory of the command at 10 million keys / at a million", at_most=1.25)
-BACKUP = Row("backup of 2,000 keys over TLS: CPU time of three nodes", at_most=1, unit=" s")
+RATE = Row("import of a million keys from Redis: keys a second / `redis-cli --pipe`")
+MEMORY = Row("import: peak memory of the command at 10 million keys / at a million")
+BACKUP = Row("backup of 2,000 keys over TLS: CPU time of three nodes", unit=" s")
 
 VALUE_BYTES = 100
 

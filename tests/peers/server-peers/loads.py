@@ -60,5 +60,4 @@ def fill_in_order(server: Server, key_count: int) -> None:
     with contextlib.closing(Client(server.port)) as client:
         for first in range(0, key_count, BATCH_KEYS):
             words = (word for key, each in zip(range(first, key_count), values) for word in (f"key:{key:012}", each))
-            if (reply := client.ask("MSET", *words)) != "+OK":
-                raise SystemExit(f"{server.name} answered MSET with {reply}")
+            client.write("MSET", *words)

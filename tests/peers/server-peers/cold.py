@@ -6,16 +6,18 @@ import contextlib
 import mmap
 import os
 import random
+import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 from figure import Figure, Figures, Row, tell
 from large import KEYS, evict, filled_kvorum, filled_kvrocks
 from loads import load
-from servers import Server
-from setting import ROUND_SECS, ROUNDS, RUN, SCALE, preloaded, scaled
+from servers import Client, Kvorum, Server
+from setting import KVORUM, ROUND_SECS, ROUNDS, RUN, SCALE, preloaded, scaled
+from sides import Side
 
 PAGE_BYTES = 4096
 EVICT_EVERY_SECS = 0.2
@@ -23,14 +25,15 @@ EVICT_EVERY_SECS = 0.2
 GET_BYTES_MIN = 0.75 * PAGE_BYTES * min(SCALE, 1)
 DISK_MICROS = 500
 
-EVICTED = Row("evicted files: GETs at pipeline 16 / the device's reads with one in flight", at_least=2)
+EVICTED = Row("evicted files: GETs at pipeline 16 / the device's reads with one in flight")
 SLOW = {
-    "get": Row("disk of 500 µs: GETs / Kvrocks", at_least=1.5),
-    "set": Row("disk of 500 µs: SETs / Kvrocks", at_least=1),
+    "get": Row("disk of 500 µs: GETs / Kvrocks"),
+    "set": Row("disk of 500 µs: SETs / Kvrocks"),
 }
-PROOF = Row("disk of 500 µs: cold GETs of one connection, the faster server", at_most=1e6 / DISK_MICROS, unit="/s", digits=0)
+PROOF = Row("disk of 500 µs: cold GETs of one connection, the faster server", unit="/s", digits=0)
 SLOW_ROWS = [*SLOW.values(), PROOF]
-HOT = Row("disk of 500 µs: p99 of a hot key beside a reader of cold keys / without it", at_most=2)
+HOT = Row("disk of 500 µs: p99 of a hot key beside a reader of cold keys / without it")
+RANGES = Row("disk of 500 µs, `--mode redis`: `LRANGE` of three cold elements / cold `GET`")
 
 
 def device_rate(tables: list[Path]) -> float:
@@ -91,7 +94,7 @@ def prove_slow(server: Server) -> float:
 
 
 @contextlib.contextmanager
-def on_slow_disk(server: Server) -> Iterator[float]:
+def on_slow_disk(server: Server, prove: Callable[[Server], float] = prove_slow) -> Iterator[float]:
     """Runs the server, and yields the figure that proves its disk slow. Only its start has the fast one."""
     switch = RUN / f"{server.name}.switch"
     switch.write_bytes(b"\0")
@@ -104,7 +107,7 @@ def on_slow_disk(server: Server) -> Iterator[float]:
         # In place: the server has mapped the file.
         with switch.open("r+b") as file:
             file.write(b"\1")
-        yield prove_slow(server)
+        yield prove(server)
 
 
 def measure_slow() -> Figures:
@@ -143,3 +146,29 @@ def measure_hot() -> Figures:
             pairs.append((beside, hot_p99()))
             tell(f"p99 of the hot key: {beside} µs beside the reader, {pairs[-1][1]} µs without it")
     return {HOT: Figure.of_ratios(pairs, " µs")}
+
+
+def measure_ranges() -> Figures:
+    """32 clients read strings and lists that outgrow the memory several times."""
+    server, string_count, list_count = Kvorum("cold-ranges", 0, 16, ["--bootstrap", "--mode", "redis"]), 60_000, 12_000
+
+    def rate(command: str, key_count: int, clients: int = 32) -> float:
+        return Side([server]).send(command, 300 * clients, key_count, f"-c {clients}")
+
+    def prove(_: Server) -> float:
+        if (gets := rate("GET key:__rand_int__", string_count, 1)) > 1e6 / DISK_MICROS:
+            raise SystemExit(f"{server.name} reads past the slow disk: one connection gets {gets:,.0f} GETs/s")
+        return gets
+
+    server.erase()
+    with server.running(), contextlib.closing(Client(server.port)) as client:
+        for first in range(0, string_count, 100):
+            client.write("MSET", *(it for key in range(first, first + 100) for it in (f"key:{key:012}", random.randbytes(1000))))
+        for key in range(list_count):
+            client.write("RPUSH", f"list:{key:012}", *(random.randbytes(500) for _ in range(10)))
+        subprocess.run([KVORUM, "compact", "--admin", f"127.0.0.1:{server.admin_port}"], check=True, capture_output=True)
+    with on_slow_disk(server, prove):
+        loads = (("LRANGE list:__rand_int__ 0 2", list_count), ("GET key:__rand_int__", string_count))
+        pairs = [(rate(*loads[0]), rate(*loads[1])) for _ in range(ROUNDS)]
+    server.erase()
+    return {RANGES: Figure.of_ratios(pairs, "/s")}

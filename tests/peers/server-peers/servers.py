@@ -20,8 +20,9 @@ from setting import FIRST_PORT, HERE, KVORUM, RUN, peer_program
 # For clients, HTTP, other nodes, and the relay in front of that.
 PORTS_EACH = 4
 PATIENCE_SECS = 300
-# A server is idle when it takes less than this share of a core.
+# A server is idle when it takes less than this share of a core for so long.
 IDLE_CORES = 0.025
+IDLE_SECS = 0.25
 
 
 class Client:
@@ -32,10 +33,11 @@ class Client:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.replies = self.socket.makefile("rb")
 
-    def send(self, *words: str) -> None:
-        self.socket.sendall((f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)).encode())
+    def send(self, *words: str | bytes) -> None:
+        parts = (word.encode() if isinstance(word, str) else word for word in words)
+        self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts))
 
-    def ask(self, *words: str) -> str:
+    def ask(self, *words: str | bytes) -> str:
         """The first line of the reply, with its sign."""
         self.send(*words)
         line = self.replies.readline().decode().strip()
@@ -44,6 +46,11 @@ class Client:
         if line.startswith("$") and line != "$-1":
             self.replies.read(int(line[1:]) + 2)
         return line
+
+    def write(self, *words: str | bytes) -> None:
+        """Sends a command that must succeed."""
+        if (reply := self.ask(*words)).startswith("-"):
+            raise SystemExit(f"{words[0]!r} was answered with {reply}")
 
     def close(self) -> None:
         self.replies.close()
@@ -122,13 +129,16 @@ class Server:
             time.sleep(0.01)
         raise SystemExit(f"{self.name} did not get {what}: see {RUN / self.name}.log")
 
-    def settle(self) -> None:
-        """Waits for the end of background work: compactions, or a child that rewrites a log."""
+    def settle(self, *others: Server) -> None:
+        """Waits for the end of background work, also in other servers: compactions, or a child that rewrites a log."""
+        servers = (self, *others)
 
         def is_idle() -> bool:
-            before = self.cpu_secs()
-            time.sleep(0.4)
-            return self.cpu_secs() - before < 0.4 * IDLE_CORES and not self.about(f"task/{self.process.pid}/children")
+            before = [server.cpu_secs() for server in servers]
+            time.sleep(IDLE_SECS)
+            used = (server.cpu_secs() - secs for server, secs in zip(servers, before))
+            has_children = any(server.about(f"task/{server.process.pid}/children") for server in servers)
+            return max(used) < IDLE_SECS * IDLE_CORES and not has_children
 
         self.wait_until("idle", is_idle)
 
@@ -150,6 +160,9 @@ class Server:
 
     def written_bytes(self) -> int:
         return self.counter("io", "wchar")
+
+    def memory_bytes(self) -> int:
+        return self.counter("status", "VmRSS") * 1024
 
     def peak_memory_bytes(self) -> int:
         return self.counter("status", "VmHWM") * 1024

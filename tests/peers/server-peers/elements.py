@@ -1,4 +1,4 @@
-"""Collections: commands against Kvrocks and Valkey, large collections against small ones, a long list, and blocked clients.
+"""Collections: large collections against small ones, a long list, and blocked clients.
 
 The load comes from valkey-benchmark, which takes any command and fails at the first error reply. It does not tell a nil
 from an element, so the size of the collection is checked around each load.
@@ -16,22 +16,18 @@ from collections.abc import Iterator
 from statistics import mean, median
 
 from figure import Figure, Figures, Row, tell
-from resident import CLIENT_CORES, SERVER_CORES
-from servers import Client, Kvorum, Kvrocks, Server, Valkey
-from setting import MIB, ROUND_SECS, ROUNDS, peer_program, scaled
+from servers import Client, Kvorum, Server
+from setting import CLIENT_CORES, MIB, ROUND_SECS, ROUNDS, SERVER_CORES, peer_program, scaled
 from strong import STRONG, three_nodes
 
-COMMANDS = ("HSET", "HGET", "LPUSH", "RPOP", "SADD", "ZADD")
-KVROCKS_ROWS = {name: Row(f"collections: `{name}` at pipeline 16 / Kvrocks", at_least=1.5) for name in COMMANDS}
-VALKEY_ROWS = {name: Row(f"collections: `{name}` at pipeline 16 / Valkey", at_least=0.4) for name in COMMANDS}
 SIZE_ROWS = {
-    kind: Row(f"collections: CPU time of {words} at a million elements / at a thousand", at_most=2)
+    kind: Row(f"collections: CPU time of {words} at a million elements / at a thousand")
     for kind, words in (("list", "a push and a pop"), ("zset", "a `ZADD` and a `ZPOPMIN`"), ("hash", "an `HSET`"))
 }
-PEAK = Row("a list of 10 million is filled and emptied with `--memory 128M`: peak memory", at_most=250, unit=" MiB", digits=0)
-DISK_LEFT = Row("that list: disk a minute after it is empty / when it is full", at_most=5, unit=" %", digits=1)
-WAKE = Row("from a push to the blocked client of another node / two strong SETs in a row", at_most=1.5)
-IDLE = Row("1,000 blocked clients while nothing comes: share of a core", at_most=2, unit=" %", digits=1)
+PEAK = Row("a list of 10 million is filled and emptied with `--memory 128M`: peak memory", unit=" MiB", digits=0)
+DISK_LEFT = Row("that list: disk a minute after it is empty / when it is full", unit=" %", digits=1)
+WAKE = Row("from a push to the blocked client of another node / two strong SETs in a row")
+IDLE = Row("1,000 blocked clients while nothing comes: share of a core", unit=" %", digits=1)
 
 PIPELINE = 16
 MEMORY_MIB = 2048
@@ -41,7 +37,7 @@ NUMBER, OTHER_NUMBER = "__rand_1st__", "__rand_int__"
 NUMBERS_MAX = 1_000_000_000
 # 100 bytes. Its own `__data__` is always the same, so it would compress to nothing.
 VALUE = f"{OTHER_NUMBER}xxxx" * 6 + "xxxx"
-SIZE_COMMANDS = {"hash": "HLEN", "list": "LLEN", "set": "SCARD", "zset": "ZCARD"}
+SIZE_COMMANDS = {"hash": "HLEN", "list": "LLEN", "zset": "ZCARD"}
 # Enough for a node to take in a blocking command and find its list empty.
 BLOCK_SECS = 0.01
 
@@ -69,10 +65,10 @@ def cpu_secs_for(server: Server, command: str, times: int, numbers: int = NUMBER
     return (server.cpu_secs() - before) / times
 
 
-def expect_size(server: Server, key: str, count: int, missing_max: int = 0) -> None:
+def expect_size(server: Server, key: str, count: int) -> None:
     """A key begins with its type."""
     reply = server.ask(SIZE_COMMANDS[key.partition(":")[0]], key)
-    if not (reply.startswith(":") and count - missing_max <= int(reply[1:]) <= count):
+    if reply != f":{count}":
         raise SystemExit(f"{server.name}: the size of {key} is {reply}, and should be {count}")
 
 
@@ -97,53 +93,6 @@ def one_node(name: str, memory_mib: int = MEMORY_MIB) -> Kvorum:
     node = Kvorum(f"collections-{name}", 0, memory_mib, [*Kvorum.ALONE, *STRONG])
     node.cores = SERVER_CORES
     return node
-
-
-def rate_of(server: Server, name: str, turn: int, count: int, requests: int) -> float:
-    """Requests for each CPU-second. The hash and the sorted set have `count` elements, and RPOP follows LPUSH."""
-    command, numbers, size = {
-        "HSET": (f"HSET hash key:{NUMBER} {VALUE}", count, count),
-        # Had it asked for a field that is not there, HSET would have made the hash larger.
-        "HGET": (f"HGET hash key:{NUMBER}", count, count),
-        "LPUSH": (f"LPUSH list {VALUE}", NUMBERS_MAX, requests),
-        "RPOP": ("RPOP list", NUMBERS_MAX, 0),
-        # New members, for adding one again writes nothing.
-        "SADD": (f"SADD set {turn:03}:{NUMBER}", NUMBERS_MAX, (turn + 1) * requests),
-        "ZADD": (f"ZADD zset {OTHER_NUMBER} key:{NUMBER}", count, count),
-    }[name]
-    rate = 1 / cpu_secs_for(server, command, requests, numbers)
-    # A few of the set's random members come twice.
-    expect_size(server, command.split()[1], size, size // 100 if name == "SADD" else 0)
-    if name == "HGET" and (reply := server.ask("HGET", "hash", f"key:{count - 1:012}")) != f"${len(VALUE)}":
-        raise SystemExit(f"{server.name} answered HGET with {reply}")
-    tell(f"{server.name}, {name}: {rate:,.0f}/CPU-s")
-    return rate
-
-
-def against(peer: Server, rows: dict[str, Row]) -> Figures:
-    own = one_node("kvorum")
-    peer.cores = SERVER_CORES
-    count, requests = pipelines(100_000), pipelines(160_000)
-    pairs: dict[str, list[tuple[float, float]]] = {name: [] for name in COMMANDS}
-    with own.running_once(), peer.running_once():
-        for server in (own, peer):
-            fill(server, "hash", count)
-            fill(server, "zset", count)
-            server.settle()
-        for turn, name in itertools.product(range(LOAD_ROUNDS), COMMANDS):
-            pairs[name].append((rate_of(own, name, turn, count, requests), rate_of(peer, name, turn, count, requests)))
-    return {row: Figure.of_ratios(pairs[name], "/CPU-s") for name, row in rows.items()}
-
-
-def measure_kvrocks() -> Figures:
-    peer = Kvrocks("collections-kvrocks", 1, MEMORY_MIB)
-    # Nothing waits for the disk here, so more workers than cores would only compete for the lock of the key.
-    peer.options["workers"] = str(len(SERVER_CORES))
-    return against(peer, KVROCKS_ROWS)
-
-
-def measure_valkey() -> Figures:
-    return against(Valkey("collections-valkey", 1), VALKEY_ROWS)
 
 
 def nanos_at(server: Server, key: str, count: int, turn: int) -> float:

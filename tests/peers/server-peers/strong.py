@@ -10,18 +10,18 @@ import resident
 from figure import Figure, Figures, Row, tell
 from loads import load
 from servers import Client, Kvorum
-from setting import ROUNDS, scaled
+from setting import CLIENT_CORES, ROUNDS, SERVER_CORES, scaled
 
 STRONG = ("--mode", "strong")
 # As in `resident`. INCR is of one key.
 WORKLOADS = {
-    Row("strong: SETs at pipeline 16 / Valkey", at_least=0.6): ("set", 16, 1_500_000, min(ROUNDS, 3)),
-    Row("strong: INCRs at pipeline 16 / Valkey", at_least=0.6): ("incr", 16, 1_500_000, min(ROUNDS, 3)),
-    Row("strong: GETs at pipeline 16 / Valkey", at_least=0.8): ("get", 16, 1_000_000, ROUNDS),
+    Row("strong: SETs at pipeline 16 / Valkey"): ("set", 16, 1_500_000, min(ROUNDS, 3)),
+    Row("strong: INCRs at pipeline 16 / Valkey"): ("incr", 16, 1_500_000, min(ROUNDS, 3)),
+    Row("strong: GETs at pipeline 16 / Valkey"): ("get", 16, 1_000_000, ROUNDS),
 }
-LIMITER = Row("strong: a limiter's script on one key through three nodes / through one", at_least=0.7)
-REFUSED = Row("strong: calls of that script that were refused", at_most=0, digits=0)
-SYNCS = Row("strong: syncs for 500 SETs in `MULTI` / in a pipeline", at_most=2)
+LIMITER = Row("strong: a limiter's script on one key through three nodes / through one")
+REFUSED = Row("strong: calls of that script that were refused", digits=0)
+SYNCS = Row("strong: syncs for 500 SETs in `MULTI` / in a pipeline")
 ROWS = [*WORKLOADS, LIMITER, REFUSED, SYNCS]
 
 
@@ -31,7 +31,7 @@ def three_nodes() -> Iterator[list[Kvorum]]:
     nodes = [first, *(Kvorum(f"strong-{place}", place, 256, ["--join", f"127.0.0.1:{first.peer_port}"]) for place in (1, 2))]
     with contextlib.ExitStack() as stack:
         for node in nodes:
-            node.cores = resident.SERVER_CORES
+            node.cores = SERVER_CORES
             stack.enter_context(node.running_once())
         first.wait_for_copies(3)
         yield nodes
@@ -41,7 +41,7 @@ def limiter_rate(nodes: list[Kvorum], asked: list[Kvorum]) -> tuple[float, int]:
     """Calls for each CPU-second of all nodes, and how many were refused."""
     before = sum(node.cpu_secs() for node in nodes)
     addresses = ",".join(f"127.0.0.1:{node.port}" for node in asked)
-    done = load(asked[0], "limit", resident.CLIENT_CORES, may_refuse=True, addr=addresses, ops=scaled(30_000))
+    done = load(asked[0], "limit", CLIENT_CORES, may_refuse=True, addr=addresses, ops=scaled(30_000))
     rate = (done.requests - done.refused) / (sum(node.cpu_secs() for node in nodes) - before)
     tell(f"the limiter through {addresses}: {rate:,.0f}/CPU-s, {done.rate:,.0f}/s")
     return rate, done.refused

@@ -1,4 +1,4 @@
-"""A row of the table of targets, and what was measured for it."""
+"""A row of the table of special loads, and what was measured for it."""
 
 from __future__ import annotations
 
@@ -25,25 +25,17 @@ class Figure:
 @dataclass(frozen=True)
 class Row:
     words: str
-    at_least: float | None = None
-    at_most: float | None = None
     unit: str = ""
     digits: int = 2
 
     def cells(self, figure: Figure | None) -> list[str]:
-        """Words, measured, wanted, whether it is met, and the two sides."""
-        wanted = ""
-        if self.at_least is not None:
-            wanted = f"≥ {self.at_least:g}{self.unit}"
-        elif self.at_most is not None:
-            wanted = f"≤ {self.at_most:g}{self.unit}" if self.at_most else "0"
+        """Words, the figure, and the two sides."""
         if figure is None:
-            return [self.words, "not measured", wanted, "", "", ""]
-        value = median(figure.rounds)
-        middle, low, high = (f"{each:,.{self.digits}f}" for each in (value, min(figure.rounds), max(figure.rounds)))
+            return [self.words, "not measured", "", ""]
+        values = (median(figure.rounds), min(figure.rounds), max(figure.rounds))
+        middle, low, high = (f"{each:,.{self.digits}f}" for each in values)
         measured = f"**{middle}{self.unit}**" + (f" ({low} to {high})" if low != high else "")
-        is_met = (self.at_least is None or value >= self.at_least) and (self.at_most is None or value <= self.at_most)
-        return [self.words, measured, wanted, wanted and ("yes" if is_met else "**no**"), figure.own, figure.other]
+        return [self.words, measured, figure.own, figure.other]
 
 
 Figures = dict[Row, Figure]

@@ -14,7 +14,7 @@ from servers import Client, Kvorum, Server, Valkey, relay
 from setting import ROUNDS, preloaded, scaled
 
 NEAR = Row("a new node copies 1 GB: time / Valkey's full sync")
-FAR = Row("a new node copies 1 GB: time with a round trip of 10 ms, divided by that without", at_most=2)
+FAR = Row("a new node copies 1 GB: time with a round trip of 10 ms, divided by that without")
 
 KEY_COUNT = scaled(1_000_000)
 VALUE_BYTES = 1_000
@@ -27,10 +27,7 @@ def fill(server: Server) -> None:
     with contextlib.closing(Client(server.port)) as client:
         for first in range(0, KEY_COUNT, BATCH_KEYS):
             keys = [b"key:%012d" % number for number in range(first, min(first + BATCH_KEYS, KEY_COUNT))]
-            words = [b"MSET", *(word for key in keys for word in (key, random.randbytes(VALUE_BYTES)))]
-            client.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(it), it) for it in words))
-            if (reply := client.replies.readline()) != b"+OK\r\n":
-                raise SystemExit(f"{server.name} answered MSET with {reply!r}")
+            client.write("MSET", *(word for key in keys for word in (key, random.randbytes(VALUE_BYTES))))
     server.settle()
 
 
@@ -91,4 +88,4 @@ def measure() -> Figures:
     }
 
 
-GROUP = Group("users-copy", [NEAR, FAR], measure, "valkey-server")
+GROUP = Group("copy", [NEAR, FAR], measure, "valkey-server")

@@ -8,20 +8,21 @@ import subprocess
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[3]
+ROOT = HERE.parents[2]
 MIB = 1 << 20
 
 SCALE = float(os.environ.get("PEERS_SCALE", "1"))
 # A smaller run keeps its stores and results apart, so that they never pass for those of a full one.
-NAME = "targets" if SCALE == 1 else f"targets-{SCALE:g}"
-RUN = Path(os.environ.get("PEERS_RUN", HERE.parent / "run")).resolve() / NAME
-RESULTS = Path(os.environ.get("PEERS_RESULTS", HERE.parent / "results")) / NAME
+NAME = "full" if SCALE == 1 else f"scaled-{SCALE:g}"
+RUN = Path(os.environ.get("PEERS_RUN", HERE / "run")).resolve() / NAME
+RESULTS = Path(os.environ.get("PEERS_RESULTS", HERE / "results")) / NAME
 KVORUM = Path(os.environ.get("KVORUM_BIN", ROOT / "target/release/kvorum")).resolve()
-KVLOAD = Path(os.environ.get("KVLOAD", HERE.parent / "kvload/target/release/kvload")).resolve()
+KVLOAD = Path(os.environ.get("KVLOAD", HERE / "kvload/target/release/kvload")).resolve()
 PEERS_ENV = ROOT / os.environ.get("PEERS_ENV", ".tools/peers")
 FIRST_PORT = int(os.environ.get("PEERS_PORT", "7700"))
 
 CORES = sorted(os.sched_getaffinity(0))
+SERVER_CORES, CLIENT_CORES = CORES[:-1] or CORES, CORES[-1:]
 ROUNDS = int(os.environ.get("PEERS_ROUNDS", "5"))
 ROUND_SECS = float(os.environ.get("PEERS_SECS", "2"))
 

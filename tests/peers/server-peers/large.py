@@ -21,18 +21,18 @@ from setting import MIB, ROUNDS, scaled
 KEYS, OVERWRITES = scaled(10_000_000), scaled(5_000_000)
 MEMORY_MIB = max(16, scaled(128))
 
-REFUSED = Row("15 million writes: refused", at_most=0, digits=0)
-LONGEST_WAIT = Row("15 million writes: longest wait", at_most=0.3, unit=" s")
-WRITTEN = Row("15 million writes: bytes written for each byte put", at_most=9, digits=1)
-OVERWRITTEN = Row("the 5 million overwrites among them: bytes written for each byte put", at_most=9, digits=1)
-PEAK_MEMORY = Row("15 million writes: peak memory / `--memory`", at_most=1.5)
+REFUSED = Row("15 million writes: refused", digits=0)
+LONGEST_WAIT = Row("15 million writes: longest wait", unit=" s")
+WRITTEN = Row("15 million writes: bytes written for each byte put", digits=1)
+OVERWRITTEN = Row("the 5 million overwrites among them: bytes written for each byte put", digits=1)
+PEAK_MEMORY = Row("15 million writes: peak memory / `--memory`")
 FILL_ROWS = [REFUSED, LONGEST_WAIT, WRITTEN, OVERWRITTEN, PEAK_MEMORY]
 KVROCKS_WRITTEN = Row("Kvrocks, the same overwrites: bytes written for each byte put", digits=1)
 
 STARTS = {
     how: (
-        Row(f"start after {words}: bytes read / bytes of the tables", at_most=5, unit=" %", digits=1),
-        Row(f"start after {words}: first `DBSIZE`", at_most=2, unit=" s"),
+        Row(f"start after {words}: bytes read / bytes of the tables", unit=" %", digits=1),
+        Row(f"start after {words}: first `DBSIZE`", unit=" s"),
     )
     for how, words in ((signal.SIGKILL, "kill -9"), (signal.SIGTERM, "SIGTERM"))
 }

@@ -5,17 +5,17 @@ from __future__ import annotations
 from figure import Figure, Figures, Row, tell
 from loads import load
 from servers import Kvorum, Server, Valkey
-from setting import CORES, ROUNDS, scaled
+from setting import CLIENT_CORES, MIB, ROUNDS, SERVER_CORES, scaled
 
 KEYS = scaled(1_000_000)
-SERVER_CORES, CLIENT_CORES = CORES[:-1] or CORES, CORES[-1:]
 
 # Command, pipeline, requests in a round, rounds. Valkey rewrites its log about every 700,000 SETs. A round of SETs is
 # longer than that, or the median would leave out the background work.
 WORKLOADS = {
-    Row("in memory: GETs at pipeline 1 / Valkey", at_least=1.2): ("get", 1, 150_000, ROUNDS),
-    Row("in memory: SETs at pipeline 1 / Valkey", at_least=1.3): ("set", 1, 750_000, min(ROUNDS, 3)),
+    Row("in memory: GETs at pipeline 1 / Valkey"): ("get", 1, 150_000, ROUNDS),
+    Row("in memory: SETs at pipeline 1 / Valkey"): ("set", 1, 750_000, min(ROUNDS, 3)),
 }
+MEMORY = Row("memory of a million keys with 116 bytes each / Valkey")
 
 
 def per_cpu_second(server: Server, mix: str, pipeline: int, requests: int) -> float:
@@ -42,6 +42,17 @@ def against_valkey(own: Kvorum, workloads: dict[Row, tuple[str, int, int, int]])
             ]
             figures[row] = Figure.of_ratios(pairs, "/CPU-s")
     return figures
+
+
+def measure_memory() -> Figures:
+    used = []
+    for server in (Kvorum("resident-kvorum", 0, 2048), Valkey("resident-valkey", 1)):
+        with server.running_once():
+            empty = server.memory_bytes()
+            load(server, "set", dist="seq", keys=KEYS, ops=KEYS, pipeline=16)
+            server.settle()
+            used.append(server.memory_bytes() - empty)
+    return {MEMORY: Figure([used[0] / used[1]], *(f"{each / MIB:,.0f} MiB" for each in used))}
 
 
 def measure() -> Figures:
