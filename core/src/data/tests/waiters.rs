@@ -26,8 +26,8 @@ fn an_entry_wakes_one_consumer_of_each_group_who_passes_on_and_the_end_of_a_grou
     // One of the members is no owner.
     for at in 0..4 {
         let mut world = World::strong(4, 3);
-        ask(&mut world, 0, call("xgroup create s g $ mkstream"));
-        ask(&mut world, 0, call("xgroup create s h $"));
+        ask(&mut world, 0, call("xgroup|create create s g $ mkstream"));
+        ask(&mut world, 0, call("xgroup|create create s h $"));
         let requests: Vec<u64> =
             (0..GROUPS.len()).map(|client| world.ask(at, 0, wait(client, false))).collect();
         let woken = |world: &mut World| {
@@ -39,7 +39,7 @@ fn an_entry_wakes_one_consumer_of_each_group_who_passes_on_and_the_end_of_a_grou
         assert_eq!(woken(&mut world), [0, 2, 3, 6], "at {at}");
         world.ask(at, 0, wait(0, true));
         assert_eq!(woken(&mut world), [0, 1, 2, 3, 4, 6], "at {at}");
-        ask(&mut world, 0, call("xgroup destroy s h"));
+        ask(&mut world, 0, call("xgroup|destroy destroy s h"));
         assert_eq!(woken(&mut world).len(), GROUPS.len(), "at {at}");
     }
 }
