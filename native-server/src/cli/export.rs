@@ -1,5 +1,7 @@
-//! `kvorum export`: writes all keys and values to a JSON-lines or CSV file. The file gets its name only when it is
-//! whole; until then the name ends in `.part`.
+//! `kvorum export`: writes all keys and values to a JSON-lines or CSV file, or as commands for a Redis. The file gets
+//! its name only when it is whole; until then the name ends in `.part`.
+
+mod commands;
 
 use super::client::{Answer, Client, patiently};
 use super::status::Status;
@@ -8,6 +10,7 @@ use crate::admin::{Entry, Page, Part, described, read_entries};
 use crate::backup::PacedFile;
 use bytes::Bytes;
 use clap::Args;
+use commands::{Collection, PENDING_COUNT_MAX, PendingIds};
 use csv::QuoteStyle;
 use indicatif::{ProgressBar, ProgressStyle};
 use kvorum_core::node::Code;
@@ -40,6 +43,9 @@ value and expires_at_ms, and cannot hold such bytes. `kvorum import FILE --expor
 A hash, list, set, sorted set or stream has \"type\" and \"elements\" in place of \"value\", and takes several objects if it
 is large. So has a string of over 16 MiB. A .csv file cannot hold one: the export fails.
 
+A .resp file has the commands that make all keys in a Redis: `redis-cli --pipe < FILE.resp`. That needs Redis 7.0, and 7.4 if
+fields of hashes expire.
+
 If a key has concurrent values, only the newest is written.
 
 Only one keyspace is exported: 0, or the one given with --keyspace.
@@ -47,7 +53,7 @@ Only one keyspace is exported: 0, or the one given with --keyspace.
 Keys and elements that are written or deleted during the export may or may not be included. The file gets its name only
 when it is complete.")]
 pub struct ExportOptions {
-    /// A .jsonl or .csv file; created or replaced
+    /// A .jsonl, .csv or .resp file; created or replaced
     file: PathBuf,
     /// Begin each cell of a .csv file with an apostrophe, so that a spreadsheet keeps it as text and runs no formula
     #[arg(long)]
@@ -59,6 +65,7 @@ pub struct ExportOptions {
 enum Target {
     Lines(BufWriter<PacedFile>),
     Csv(Box<Table>),
+    Commands(BufWriter<PacedFile>),
 }
 
 /// A CSV file that is being written.
@@ -92,8 +99,9 @@ impl Table {
 }
 
 impl Target {
-    fn write(&mut self, Entry { key, value, expires_at_ms, .. }: &Entry) -> Result<(), String> {
+    fn write(&mut self, entry @ Entry { key, value, expires_at_ms, .. }: &Entry) -> Result<(), String> {
         match self {
+            Target::Commands(out) => commands::write_string(out, entry).map_err(|error| error.to_string()),
             Target::Lines(out) => {
                 let map = columns_of(&[("key", key), ("value", value)], *expires_at_ms);
                 writeln!(out, "{}", serde_json::Value::Object(map)).map_err(|error| error.to_string())
@@ -111,7 +119,9 @@ impl Target {
     }
     fn finish(self) -> Result<(), String> {
         let written = match self {
-            Target::Lines(out) => out.into_inner().map_err(|error| error.to_string())?,
+            Target::Lines(out) | Target::Commands(out) => {
+                out.into_inner().map_err(|error| error.to_string())?
+            }
             Target::Csv(table) => {
                 let out = table.out.into_inner().map_err(|error| error.to_string())?;
                 out.into_inner().map_err(|error| error.to_string())?
@@ -149,29 +159,70 @@ struct Line<'a> {
 
 /// Writes a collection of which a scan has returned the first page.
 fn write_collection(client: &Client, target: &mut Target, entry: &Entry) -> Result<(), String> {
-    let (key, kind) = (String::from_utf8_lossy(&entry.key), entry.kind.name());
-    let Target::Lines(out) = target else {
-        let kind = described(entry.kind);
-        return Err(format!("key {key} holds a {kind}, which a .csv file cannot hold; export to .jsonl"));
+    let (key, mut count) = (String::from_utf8_lossy(&entry.key), 0);
+    let is_whole = match target {
+        Target::Csv(_) => {
+            let kind = described(entry.kind);
+            return Err(format!("key {key} holds a {kind}, which a .csv file cannot hold; export to .jsonl"));
+        }
+        Target::Lines(out) => for_each_page(client, entry, |page| {
+            parts_of(page, &mut count).iter().try_for_each(|part| {
+                let columns = columns_of(&[("key", &entry.key)], page.expires_at_ms.unwrap_or(0));
+                serde_json::to_writer(&mut *out, &Line { columns, kind: entry.kind.name(), part })?;
+                writeln!(out)
+            })
+        })?,
+        Target::Commands(out) => {
+            let pending = pending_ids(client, entry)?;
+            let mut collection = Collection::begin(out, entry, pending).map_err(|error| error.to_string())?;
+            let is_whole = for_each_page(client, entry, |page| {
+                count += page.elements.count() as u64;
+                collection.add(page)
+            })?;
+            collection.finish().map(|()| is_whole).map_err(|error| error.to_string())?
+        }
     };
+    if !is_whole {
+        complain(format!(
+            "warning: key {key} was deleted or replaced during the export; the file has its first {count} elements"
+        ));
+    }
+    Ok(())
+}
+
+/// Reads a stream once for those, because its groups come behind its entries. Other types have none.
+fn pending_ids(client: &Client, entry: &Entry) -> Result<PendingIds, String> {
+    let mut pending = PendingIds::default();
+    if entry.kind == Kind::Stream {
+        for_each_page(client, entry, |page| {
+            pending.add(page);
+            Ok(())
+        })?;
+    }
+    if pending.has_overflowed {
+        complain(format!(
+            "warning: the stream {} has over {PENDING_COUNT_MAX} pending entries; of the further ones, those whose entries \
+             are deleted are left out",
+            String::from_utf8_lossy(&entry.key)
+        ));
+    }
+    Ok(pending)
+}
+
+/// Visits the pages of such a collection. Returns `false` if its key has gone before the last one.
+fn for_each_page(
+    client: &Client,
+    entry: &Entry,
+    mut visit: impl FnMut(&Page) -> std::io::Result<()>,
+) -> Result<bool, String> {
     let mut page: Page = serde_json::from_slice(&entry.value)
         .map_err(|error| format!("the node's answer cannot be read: {error}"))?;
-    let mut offset = 0;
     loop {
-        for part in parts_of(&page, &mut offset) {
-            let columns = columns_of(&[("key", &entry.key)], page.expires_at_ms.unwrap_or(0));
-            let written = serde_json::to_writer(&mut *out, &Line { columns, kind, part: &part });
-            written.map_err(Into::into).and_then(|()| writeln!(out)).map_err(|error| error.to_string())?;
-        }
-        let Some(cursor) = page.cursor else { return Ok(()) };
+        visit(&page).map_err(|error| error.to_string())?;
+        let Some(cursor) = page.cursor else { return Ok(true) };
         let answer = patiently(|| client.post(&format!("/elements?cursor={cursor}&count=4096"), &entry.key))?;
         let next = if matches!(answer.status, 404 | 409) { None } else { Some(answer.read::<Page>()?) };
-        let Some(next) = next.filter(|next| next.kind == kind) else {
-            complain(format!(
-                "warning: key {key} was deleted or replaced during the export; the file has its first {offset} elements"
-            ));
-            return Ok(());
-        };
+        let Some(next) = next.filter(|next| next.kind == entry.kind.name()) else { return Ok(false) };
         page = next;
     }
 }
@@ -203,15 +254,13 @@ fn parts_of(page: &Page, offset: &mut u64) -> Vec<Part> {
 /// `kvorum export`.
 pub fn run(options: &ExportOptions) -> u8 {
     let extension = options.file.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
-    let is_csv = match extension.to_ascii_lowercase().as_str() {
-        "csv" => true,
-        "jsonl" => false,
-        _ => {
-            complain(format!("{}: the file name must end in .jsonl or .csv", options.file.display()));
-            return NOT_DONE;
-        }
-    };
-    if options.for_spreadsheet && !is_csv {
+    let extension = extension.to_ascii_lowercase();
+    if !["jsonl", "csv", "resp"].contains(&extension.as_str()) {
+        let file = options.file.display();
+        complain(format!("{file}: the file name must end in .jsonl or .csv, or in .resp for a Redis"));
+        return NOT_DONE;
+    }
+    if options.for_spreadsheet && extension != "csv" {
         complain("--for-spreadsheet is for a file whose name ends in .csv");
         return MISTAKE;
     }
@@ -225,10 +274,10 @@ pub fn run(options: &ExportOptions) -> u8 {
             return NOT_DONE;
         }
     };
-    let mut target = if is_csv {
-        Target::Csv(Box::new(Table::begin(file, options.for_spreadsheet)))
-    } else {
-        Target::Lines(file)
+    let mut target = match extension.as_str() {
+        "csv" => Target::Csv(Box::new(Table::begin(file, options.for_spreadsheet))),
+        "resp" => Target::Commands(file),
+        _ => Target::Lines(file),
     };
     let bar = ProgressBar::new_spinner();
     if let Ok(style) = ProgressStyle::with_template("{spinner} {pos} keys  {per_sec}  {elapsed}") {

@@ -103,6 +103,12 @@ pub struct ImportOptions {
     redis: RedisOptions,
 }
 
+const RDB_RECIPE: &str =
+    "only a Redis can read an RDB file. Start one on a copy that is named dump.rdb, and import from that:
+  redis-server --bind 127.0.0.1 --port 6390 --dir FOLDER_OF_THE_COPY --save ''
+  kvorum import redis://127.0.0.1:6390
+See \"From a dump.rdb\" in docs/from-redis.md";
+
 /// `--delimiter`.
 fn delimiter(text: &str) -> Result<u8, String> {
     match text.as_bytes() {
@@ -144,6 +150,10 @@ struct Tally {
 
 /// `kvorum import`.
 pub fn run(options: &ImportOptions) -> u8 {
+    if options.file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("rdb")) {
+        complain(RDB_RECIPE);
+        return MISTAKE;
+    }
     match (redis::is_address(&options.file), options.key.is_some() || options.exported) {
         (true, false) if options.skip_lines == 0 => {
             return redis::run(&options.file, &options.redis, &options.at);

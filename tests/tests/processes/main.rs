@@ -103,6 +103,7 @@ mod incomplete_backups;
 mod last_copies;
 mod lost_disks;
 mod moving_in;
+mod moving_out;
 mod network;
 mod shortages;
 mod slow_syncs;

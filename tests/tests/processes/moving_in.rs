@@ -1,10 +1,12 @@
 //! The whole move from Redis 7.4 to three nodes: BullMQ and a cache of a million keys run during `--follow`, and the workers then finish
 //! every job on Kvorum. It prints how long the writers wait. `KVORUM_MOVE_KEYS` sets another size.
+//! From one Redis, the keys also go back to another one.
 //!
 //! Tier: long
 
 use crate::following::Follower;
 use crate::from_redis::{Redis, optional_program};
+use crate::moving_out::move_out;
 use crate::stock_clients::{root, run};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::peak_mib;
@@ -47,6 +49,9 @@ fn move_in(master_count: usize, is_cut: bool) {
     assert_eq!(said.matches("scanning again").count(), usize::from(is_cut), "{said}");
     assert!(peak < 128, "{peak} MiB");
     let verified = stopped.elapsed() - caught_up;
+    if master_count == 1 {
+        move_out(&cluster[2], "1", &Redis::start_program(&program, &[]));
+    }
     let left = run("node", &[APPLICATION, "finish", &format!("redis://{}/1", cluster[1].listen), &job_count]);
     say(format!(
         "{count} keys, {master_count} masters, cut {is_cut}: copied in {copied:.1?}, caught up in {caught_up:.1?}, verified in \

@@ -1,0 +1,101 @@
+//! The way back to Redis, by `kvorum export FILE.resp`, and the way in from a `dump.rdb`.
+
+use crate::from_redis::{Redis, all_types_in, import, optional_program, script, write_all_types};
+use crate::journals::converse;
+use crate::one_redis::FLAGS;
+use crate::users::play;
+use kvorum_tests::cluster::Cluster;
+use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::wait::until_true;
+use std::fs::File;
+use std::process::Command;
+
+/// Exports a keyspace, pipes it into a Redis, and has both sides compared.
+pub fn move_out(node: &Node, keyspace: &str, redis: &Redis) {
+    let file = node.data.with_extension("resp");
+    let output = kvorum(&["export", file.to_str().unwrap(), "--keyspace", keyspace, "--admin", &node.url()]);
+    assert!(output.status.success() && !complaint(&output).contains("warning"), "{output:?}");
+    let mut pipe = Command::new("redis-cli");
+    pipe.args(["-h", "127.0.0.1", "-p", &redis.address.port().to_string(), "--pipe"]);
+    let output = pipe.stdin(File::open(file).unwrap()).output().unwrap();
+    assert!(
+        output.status.success() && String::from_utf8_lossy(&output.stdout).contains("errors: 0,"),
+        "{output:?}"
+    );
+    import(&redis.url(), node, &["--keyspace", keyspace, "--verify"], 0, &[]);
+}
+
+#[test]
+fn all_types_go_back_to_redis_and_a_second_run_doubles_nothing() {
+    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
+    write_all_types(&mut cluster[0].client());
+    for _ in 0..2 {
+        move_out(&cluster[0], "0", &redis);
+        assert!(all_types_in(&mut redis.client()) == all_types_in(&mut cluster[0].client()));
+    }
+    play(&mut cluster[0].client(), "SETBIT bits 200000007 0\nSETBIT bits 77 1\nSETBIT bits 150000000 1");
+    move_out(&cluster[0], "0", &redis);
+    converse(&mut redis.client(), "STRLEN bits => 25000001\nBITCOUNT bits => 2\nGETBIT bits 150000000 => 1");
+}
+
+#[test]
+fn groups_go_back_with_the_pending_entries_that_were_trimmed_or_deleted() {
+    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
+    let own = &mut cluster[0].client();
+    for (key, count) in [("small", 9), ("trimmed", 9), ("emptied", 9), ("large", 6_000)] {
+        script(own, &format!("for i = 1, {count} do redis.call('XADD', '{key}', i .. '-1', 'n', i) end"));
+        play(
+            own,
+            &format!(
+                "XGROUP CREATE {key} one 0\nXGROUP CREATE {key} - 4-1\nXGROUP CREATECONSUMER {key} one idle"
+            ),
+        );
+        play(
+            own,
+            &format!(
+                "XREADGROUP GROUP one ann STREAMS {key} >\nXREADGROUP GROUP - bob COUNT 2 STREAMS {key} >"
+            ),
+        );
+        play(
+            own,
+            &format!("XCLAIM {key} one cat 0 7-1 RETRYCOUNT 5\nXACK {key} one 8-1\nXTRIM {key} MINID 3"),
+        );
+    }
+    play(
+        own,
+        "XDEL small 5-1 9-1\nXDEL large 5-1 5000-1\nXTRIM emptied MAXLEN 0\nXGROUP CREATE new g $ MKSTREAM",
+    );
+    move_out(&cluster[0], "0", &redis);
+    converse(
+        &mut redis.client(),
+        "XPENDING small one => [8 1-1 9-1 [[ann 7] [cat 1]]]\nXLEN small => 5\nXLEN emptied => 0\nXLEN large => 5996
+         XREADGROUP GROUP - bob STREAMS small 0 => [[small [[5-1 nil] [6-1 [n 6]]]]]",
+    );
+}
+
+// Tier: long
+#[test]
+fn fields_go_back_with_their_expiry() {
+    let Some(program) = optional_program("redis-7.4", "redis-server") else { return };
+    let (redis, cluster) = (Redis::start_program(&program, &[]), Cluster::start(1, &FLAGS));
+    play(&mut cluster[0].client(), "HSET h a 1 b 2\nHPEXPIREAT h 4000000000123 FIELDS 1 a");
+    move_out(&cluster[0], "0", &redis);
+    converse(&mut redis.client(), "HPEXPIRETIME h FIELDS 2 a b => [4000000000123 -1]");
+}
+
+#[test]
+fn a_dump_comes_in_by_the_recipe_that_its_error_names() {
+    let (old, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
+    write_all_types(&mut old.client());
+    let (folder, port) = (cluster.root().to_str().unwrap(), old.address.port().to_string());
+    let file = format!("{folder}/dump.rdb");
+    let mut save = Command::new("redis-cli");
+    assert!(save.args(["-h", "127.0.0.1", "-p", &port, "--rdb", &file]).output().unwrap().status.success());
+    import(&file, &cluster[0], &[], 2, &["--dir FOLDER_OF_THE_COPY --save ''", "kvorum import redis://"]);
+    let reader = Redis::start(&["--dir", folder]);
+    until_true(PATIENCE, "it has loaded the file", || {
+        reader.client().ask(&["DBSIZE"]).unwrap().error().is_empty()
+    });
+    import(&reader.url(), &cluster[0], &[], 0, &["14 keys copied"]);
+    assert!(all_types_in(&mut cluster[0].client()) == all_types_in(&mut old.client()));
+}
