@@ -23,6 +23,7 @@ mod verify;
 mod backlog;
 mod follow;
 mod lag;
+mod large_keys;
 mod tracking;
 
 use super::client::Client;

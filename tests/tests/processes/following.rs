@@ -120,6 +120,22 @@ fn all_changes_arrive_also_those_that_redis_does_not_report() {
 }
 
 #[test]
+fn a_large_key_that_keeps_changing_waits_for_the_last_round() {
+    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
+    let (source, target) = (&mut redis.client(), &mut client(&cluster[0], "1"));
+    script(source, "for i = 1, 10000 do redis.call('RPUSH', 'jobs', string.rep('x', 200)) end");
+    let follower = Follower::start(&redis.url(), &cluster[0], &[]);
+    for round in 1..=10 {
+        play(source, &format!("RPUSH jobs {round}\nSET round {round}"));
+        arrives(target, "GET round", &round.to_string());
+    }
+    converse(target, "LINDEX jobs 10005 => nil");
+    let said = follower.finish(0, "both sides are equal: 2 keys");
+    assert_eq!(said.matches("the key \"jobs\" is large and keeps changing").count(), 1, "{said}");
+    converse(target, "LLEN jobs => 10010");
+}
+
+#[test]
 fn it_refuses_at_once_what_it_cannot_follow_and_deletes_only_what_matches() {
     let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
     let (url, node, target) = (redis.url(), &cluster[0], &mut client(&cluster[0], "1"));

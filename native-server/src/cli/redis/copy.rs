@@ -4,6 +4,7 @@
 use super::connection::Reply;
 use super::elements::{PAGE_BYTES, Pages};
 use super::groups;
+use super::large_keys::LARGE_BYTES;
 use super::progress::Progress;
 use super::server::{Scan, Server, kind_named};
 use crate::admin::{Entry, runs_of};
@@ -15,6 +16,8 @@ use kvorum_core::value::{Kind, is_oversized};
 
 /// Bytes of values that are asked for at once.
 const GROUP_BYTES: usize = 2 << 20;
+/// What a word of an element costs beside its bytes.
+const WORD_BYTES: usize = 16;
 
 /// A key that is to be read.
 struct Found {
@@ -29,6 +32,8 @@ pub struct Seen {
     pub gone: Vec<Bytes>,
     /// The streams, with their [`groups::fingerprint`].
     pub streams: Vec<(Bytes, Option<u64>)>,
+    /// Those of at least [`LARGE_BYTES`].
+    pub large: Vec<Bytes>,
 }
 
 /// An import under way. An error ends it; a key that cannot be copied is only noted.
@@ -76,6 +81,9 @@ impl Copy<'_> {
         let (replies, now_ms) = (server.connection.replies()?, self.target.now_ms());
         let (mut strings, mut others, mut seen) = (Vec::new(), Vec::new(), Seen::default());
         for (key, replies) in keys.into_iter().zip(replies.chunks_exact(2)) {
+            if matches!(replies[0], Reply::Integer(length) if length >= LARGE_BYTES as i64) {
+                seen.large.push(key.clone());
+            }
             match (&replies[0], server.expiry_in(&replies[1], now_ms)) {
                 (_, Ok(None)) => seen.gone.extend((key.len() <= KEY_BYTES_MAX as usize).then_some(key)),
                 (_, Err(why)) => self.leave_out(&key, &why),
@@ -233,11 +241,13 @@ impl Copy<'_> {
         seen: &mut Seen,
     ) -> Result<Result<(), String>, String> {
         let (mut next, mut lacks, mut has_ends) = (Some(first), Ok(()), false);
+        let mut bytes = 0;
         while let Some(reply) = next.take() {
             let mut elements = match pages.elements_in(&reply) {
                 Ok(elements) => elements,
                 Err(why) => return Ok(Err(why)),
             };
+            bytes += elements.iter().flatten().map(|word| WORD_BYTES + word.len()).sum::<usize>();
             let ends = self.field_ends(server, pages, &elements)?.unwrap_or_else(|why| {
                 lacks = Err(format!("the hash was copied, but {why}"));
                 Vec::new()
@@ -255,6 +265,7 @@ impl Copy<'_> {
             }
             self.progress.add(0);
         }
+        seen.large.extend((bytes >= LARGE_BYTES).then(|| pages.key.clone()));
         if pages.kind != Kind::Stream {
             return Ok(lacks);
         }

@@ -8,6 +8,7 @@ use super::backlog::KeyMap;
 use super::connection::Reply;
 use super::copy::{Copy, Seen};
 use super::lag::Lag;
+use super::large_keys::{LargeKeys, REST};
 use super::progress::Progress;
 use super::questions::ONLY_IN_CLUSTER;
 use super::server::Scan;
@@ -17,7 +18,7 @@ use super::verify::Comparison;
 use super::{RedisOptions, announce, groups, warn};
 use crate::admin::Entry;
 use crate::cli::client::Client;
-use crate::cli::loading::{Findings, Loader, OLDER_NODE, Target, has_keys, keys, scan};
+use crate::cli::loading::{Findings, Loader, OLDER_NODE, Target, has_keys, keys, quoted, scan};
 use crate::cli::{DONE, KeysOptions, PARTLY, complain};
 use bytes::Bytes;
 use kvorum_core::base::glob_matches;
@@ -146,6 +147,7 @@ impl Follower<'_> {
                     loader: Loader::open(scope, self.at, &is_lost),
                     failed: KeyMap::default(),
                     streams: KeyMap::default(),
+                    large: LargeKeys::default(),
                     round_due: Instant::now(),
                 };
                 session.copy_all()?;
@@ -183,6 +185,7 @@ struct Session<'a> {
     failed: KeyMap,
     /// All streams, with their fingerprints. The source does not report changes of their groups and last ids.
     streams: KeyMap<Option<u64>>,
+    large: LargeKeys,
     /// A scan gives way to no round before this time, so it gets at least half of the time.
     round_due: Instant,
 }
@@ -197,7 +200,8 @@ impl Session<'_> {
         let (progress, mut all_gone) = (&mut Progress::silent(), Vec::new());
         let mut copy = Copy { target: &self.follower.target, loader: &mut self.loader, progress };
         for (server, keys) in self.source.route(keys, |key| key) {
-            let Seen { gone, streams } = copy.page(server, keys)?;
+            let Seen { gone, streams, large } = copy.page(server, keys.clone())?;
+            self.large.on_copied(&keys, large);
             all_gone.extend(gone);
             streams.into_iter().for_each(|(key, fingerprint)| self.streams.insert(key, fingerprint));
         }
@@ -216,19 +220,27 @@ impl Session<'_> {
     /// Copies any number of keys, and waits until the cluster has them.
     fn copy_and_flush(&mut self, mut keys: Vec<Bytes>) -> Result<(), Interruption> {
         while !keys.is_empty() {
-            self.lag.set_taken(keys.len() + self.failed.count());
+            self.lag.set_taken(keys.len() + self.failed.count() + self.large.deferred().count());
             self.copy(keys.split_off(keys.len().saturating_sub(PAGE_COUNT)))?;
         }
         self.loader.flush()?;
         self.note_failures();
-        self.lag.set_taken(self.failed.count());
+        self.lag.set_taken(self.failed.count() + self.large.deferred().count());
         self.lag.note_progress();
         Ok(())
     }
-    /// Copies all that has changed up to now.
+    /// Copies all that has changed up to now, except for large keys that keep changing before SIGINT.
     fn round(&mut self) -> Result<(), Interruption> {
         let began = Instant::now();
-        let keys = self.tracking.changed(self.source)?;
+        let mut keys = self.tracking.changed(self.source)?;
+        if self.follower.stopped_at.get().is_none() {
+            for key in self.large.select(&mut keys, began) {
+                let (key, secs) = (quoted(&key), REST.as_secs());
+                self.lag.tell(format!(
+                    "the key {key} is large and keeps changing, so it is copied after Ctrl-C, or when it has rested for {secs} s"
+                ));
+            }
+        }
         self.copy_and_flush(keys)?;
         self.round_due = Instant::now() + began.elapsed();
         Ok(())
@@ -267,7 +279,7 @@ impl Session<'_> {
         }
         Ok(())
     }
-    /// The keys that are reported, and the streams that may have changed without a report.
+    /// The keys that are reported or deferred, and the streams that may have changed without a report.
     fn possibly_changed(&mut self) -> Result<Vec<Bytes>, Interruption> {
         let (streams, mut keys) = (self.streams.all(), Vec::new());
         let may_differ =
@@ -277,6 +289,7 @@ impl Session<'_> {
             keys.extend(self.source.filter(some.into(), "XINFO STREAM", may_differ)?);
         }
         keys.extend(self.tracking.changed(self.source)?);
+        keys.extend(self.large.deferred().cloned());
         keys.sort_unstable();
         keys.dedup();
         Ok(keys)
