@@ -1,4 +1,4 @@
-# Publishes the server, its image, the npm package, the crate and the page when a tag `v…` is pushed: docs/publishing.md.
+# Publishes the server, its image, the npm packages, the crate and the page when a tag `v…` is pushed: docs/publishing.md.
 name: publish
 on:
   push:
@@ -69,6 +69,7 @@ jobs:
       - name: Create the release, with checksums
         working-directory: files
         run: |
+          rm kvorum-server-*.tgz
           sha256sum -- * >../SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file ../CHANGELOG.md -- * ../SHA256SUMS
   packages:
@@ -88,6 +89,17 @@ jobs:
         env:
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
           CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: server-*
+          path: target/servers
+      - name: Publish both binaries, and then the package that depends on them
+        env:
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: |
+          for file in target/servers/*/kvorum-server-linux-*.tgz "target/servers/server-amd64/kvorum-server-${GITHUB_REF_NAME#v}.tgz"; do
+            npm publish --access public "./$file"
+          done
   page:
     needs: server
     runs-on: ubuntu-latest

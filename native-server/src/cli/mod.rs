@@ -9,6 +9,7 @@ mod clock;
 mod compact;
 mod completions;
 mod config;
+mod demo;
 mod follow;
 mod health;
 mod keys;
@@ -57,7 +58,7 @@ const PARTLY: u8 = 3;
     version,
     about = "A Dynamo-style key-value store that speaks the Redis protocol",
     after_long_help = "\
-A cluster of three on this machine:
+A cluster of three on this machine is `kvorum demo`, or by hand:
   kvorum server --data n1 --name n1 --bootstrap
   kvorum server --data n2 --name n2 --join 127.0.0.1:7381 \\
     --listen 127.0.0.1:7389 --admin 127.0.0.1:7390 --peer 127.0.0.1:7391
@@ -79,6 +80,11 @@ struct Cli {
 enum Command {
     /// Run a node
     Server(Box<ServerOptions>),
+    /// Run a cluster on this machine to try things; a killed node comes back
+    Demo(demo::DemoOptions),
+    /// A node of `demo`. It takes no settings from the environment.
+    #[command(hide = true)]
+    DemoNode(Box<ServerOptions>),
     /// Show or validate the settings of a node
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -103,7 +109,7 @@ enum Command {
     Del(keys::DelOptions),
     /// Copy the keys of a running Redis, or store the rows of a CSV or JSON file
     Import(Box<import::ImportOptions>),
-    /// Write all keys and values to a CSV or JSON-lines file
+    /// Write all keys and values to a CSV or JSON-lines file, or as commands for a Redis
     Export(export::ExportOptions),
     /// Copy all data of a running cluster to a folder or a pipe, or verify such a backup
     Backup(backup::BackupOptions),
@@ -225,6 +231,11 @@ pub fn main() -> ExitCode {
         Command::Config(command) => config::run(&command),
         Command::Cert(command) => cert::run(&command),
         Command::Server(options) => server(&options),
+        Command::Demo(options) => demo::run(&options),
+        Command::DemoNode(options) => {
+            demo::stop_with_input();
+            server(&options)
+        }
         Command::Status(options) => status::run(&options),
         Command::Health(options) => health::run(&options),
         Command::Node(command) => node::run(&command),

@@ -110,6 +110,7 @@ mod slow_syncs;
 mod stalls;
 
 mod alerts;
+mod demo;
 mod deployment;
 mod problems;
 mod released_binary;

@@ -1,0 +1,228 @@
+//! `kvorum demo`: runs a cluster of real processes on loopback, and starts a killed node again.
+//!
+//! A node stops when its standard input ends. So none outlives the demo, even if that is killed.
+
+mod node;
+
+use super::client::{Answer, Client};
+use super::status::Status;
+use super::{AdminOptions, DONE, MISTAKE, NOT_DONE, complain};
+use crate::access::DEFAULT;
+use clap::{Args, ValueEnum};
+use node::{Node, PORT_STEP};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+const READY_WITHIN: Duration = Duration::from_secs(120);
+
+/// Flags of `kvorum demo`.
+#[derive(Debug, Args)]
+pub struct DemoOptions {
+    /// How many nodes
+    #[arg(long, value_name = "COUNT", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=16))]
+    nodes: u16,
+    /// What the cluster is
+    #[arg(long, default_value = "available")]
+    mode: Mode,
+    /// Port for the clients of the first node. Its admin and peer ports follow it, and each further node adds 10
+    #[arg(long, value_name = "PORT", default_value_t = 7379, value_parser = clap::value_parser!(u16).range(1..))]
+    port: u16,
+    /// Folder in which the data stays for the next run [default: a temporary one, which is removed]
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// Seconds after which a killed node starts again
+    #[arg(long, value_name = "SECONDS", default_value_t = 15)]
+    restart_after: u16,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Mode {
+    /// A ring: database 0 is available, and database 1 is strong
+    Available,
+    /// One replicated Redis with 16 databases
+    Redis,
+}
+
+/// The nodes. They stop when this is dropped.
+struct Cluster {
+    nodes: Vec<Node>,
+    is_ending: Arc<AtomicBool>,
+}
+
+pub fn run(options: &DemoOptions) -> u8 {
+    if options.port.checked_add((options.nodes - 1) * PORT_STEP + 3).is_none() {
+        complain(format!("--port {} leaves no room for the ports of {} nodes", options.port, options.nodes));
+        return MISTAKE;
+    }
+    let ended = match &options.data {
+        Some(root) => std::fs::create_dir_all(root)
+            .map_err(|error| format!("{} cannot be created: {error}", root.display()))
+            .and_then(|()| run_in(root, options)),
+        None => tempfile::TempDir::with_prefix("kvorum-demo-")
+            .map_err(|error| format!("no temporary folder can be created: {error}; give one with --data"))
+            .and_then(|root| run_in(root.path(), options)),
+    };
+    ended.map_err(complain).map_or(NOT_DONE, |()| DONE)
+}
+
+/// Has this process stopped as by SIGTERM when its standard input ends.
+pub fn stop_with_input() {
+    std::thread::spawn(|| {
+        // After an error it cannot tell whether the demo runs, so it stops too.
+        let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+        let _ = rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::TERM);
+    });
+}
+
+/// The terminal may be gone, which is no reason to stop differently.
+fn print(text: impl std::fmt::Display) {
+    let _ = writeln!(std::io::stdout(), "{text}");
+}
+
+fn run_in(root: &Path, options: &DemoOptions) -> Result<(), String> {
+    if root.join(format!("n{}", options.nodes + 1)).exists() {
+        return Err(format!("{} has a larger cluster: give its --nodes, or another folder", root.display()));
+    }
+    let mut cluster = Cluster::start(root, options)?;
+    if let Some(status) = cluster.wait_ready()? {
+        if status.standalone != (options.mode == Mode::Redis) {
+            return Err(format!(
+                "{} has a cluster of the other --mode: give that, or another folder",
+                root.display()
+            ));
+        }
+        print(welcome(&cluster.nodes, options));
+        cluster.supervise(options.restart_after)?;
+    }
+    print(match &options.data {
+        Some(root) => format!("stopping the cluster; its data stays in {}", root.display()),
+        None => "stopping the cluster, and removing its data".into(),
+    });
+    Ok(())
+}
+
+impl Cluster {
+    fn start(root: &Path, options: &DemoOptions) -> Result<Cluster, String> {
+        let mut cluster = Cluster { nodes: Vec::new(), is_ending: Arc::default() };
+        for signal in [SIGINT, SIGTERM, SIGHUP] {
+            signal_hook::flag::register(signal, cluster.is_ending.clone())
+                .map_err(|error| format!("signals cannot be watched: {error}"))?;
+        }
+        for index in 0..options.nodes {
+            let flags = match (cluster.nodes.first(), options.mode) {
+                (Some(first), _) => vec![format!("--join={}", first.peer())],
+                (None, Mode::Available) => vec!["--bootstrap".into()],
+                (None, Mode::Redis) => vec!["--bootstrap".into(), "--mode=redis".into()],
+            };
+            cluster.nodes.push(Node::new(root, index + 1, options.port + index * PORT_STEP, flags));
+        }
+        cluster.nodes.iter().try_for_each(Node::check_ports)?;
+        print("starting the cluster");
+        cluster.nodes.iter_mut().try_for_each(Node::start)?;
+        Ok(cluster)
+    }
+
+    /// Sleeps for a moment. Returns `false` once the demo is to end.
+    fn goes_on(&self) -> bool {
+        std::thread::sleep(LOOK_EVERY);
+        !self.is_ending.load(Relaxed)
+    }
+
+    /// Returns the status once each node is a ready member with its share, or `None` if the demo is to end.
+    fn wait_ready(&mut self) -> Result<Option<Status>, String> {
+        let admin_of = |node: &Node| AdminOptions {
+            admin: node.admin(),
+            certs: None,
+            tls_ca: None,
+            user: DEFAULT.into(),
+            password_file: None,
+        };
+        let clients: Vec<Client> = self.nodes.iter().map(|node| Client::new(&admin_of(node))).collect();
+        let is_whole = |status: &Status| {
+            status.moving == 0
+                && status.nodes.iter().filter(|node| node.state == "up").count() == clients.len()
+        };
+        let began = Instant::now();
+        while self.goes_on() {
+            for node in &mut self.nodes {
+                if node.has_ended()? {
+                    node.start()?;
+                }
+            }
+            let ready = clients.iter().try_for_each(|client| client.get("/readyz")?.done().map(drop));
+            match ready.and_then(|()| clients[0].get("/status")).and_then(Answer::read::<Status>) {
+                Ok(status) if is_whole(&status) => return Ok(Some(status)),
+                status if began.elapsed() > READY_WITHIN => {
+                    let why = status.err().unwrap_or("not all nodes have joined".into());
+                    return Err(format!(
+                        "the cluster is not ready after {} s: {why}",
+                        READY_WITHIN.as_secs()
+                    ));
+                }
+                _ => {}
+            }
+        }
+        Ok(None)
+    }
+
+    fn supervise(&mut self, restart_after: u16) -> Result<(), String> {
+        let mut starts_at = vec![None; self.nodes.len()];
+        while self.goes_on() {
+            for (node, start_at) in self.nodes.iter_mut().zip(&mut starts_at) {
+                if node.has_ended()? {
+                    print(format!(
+                        "node {} has ended; it starts again in {restart_after} seconds",
+                        node.name
+                    ));
+                    *start_at = Some(Instant::now() + Duration::from_secs(restart_after.into()));
+                }
+                if start_at.take_if(|at| *at <= Instant::now()).is_some() {
+                    node.start()?;
+                    print(format!(
+                        "node {} is back, as process {}",
+                        node.name,
+                        node.process_id().unwrap_or(0)
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.nodes.iter_mut().for_each(Node::begin_stop);
+    }
+}
+
+/// The addresses, and lines to try.
+fn welcome(nodes: &[Node], options: &DemoOptions) -> String {
+    let row = |node: &Node| {
+        let (name, id) = (&node.name, node.process_id().unwrap_or(0));
+        format!("  {name:<4} redis://127.0.0.1:{:<5}   http://{}/   process {id}\n", node.port, node.admin())
+    };
+    let (first, last) = (&nodes[0], &nodes[nodes.len() - 1]);
+    let (database, note) = match options.mode {
+        Mode::Available => (" -n 1", "     # database 1 is strong, and has Redis's types"),
+        Mode::Redis => ("", ""),
+    };
+    format!(
+        "\nThe cluster is ready. Each node serves clients, and a page that shows all nodes:\n\n{rows}\nTry:\n\n  \
+         redis-cli -p {one} set greeting hello\n  redis-cli -p {other} get greeting\n  \
+         redis-cli -p {one}{database} lpush jobs first{note}\n  curl http://{admin}/status\n  \
+         kill -9 {id}     # {name} comes back after {secs} seconds\n\nCtrl-C ends the cluster.",
+        rows = nodes.iter().map(row).collect::<String>(),
+        one = first.port,
+        other = last.port,
+        admin = first.admin(),
+        id = last.process_id().unwrap_or(0),
+        name = last.name,
+        secs = options.restart_after,
+    )
+}

@@ -1,0 +1,130 @@
+//! `kvorum demo`: it starts a killed node again, and leaves nothing behind.
+
+use crate::journals::converse;
+use crate::stock_clients::{root, run};
+use kvorum_tests::node::{PATIENCE, binary, complaint, free_address, kvorum};
+use kvorum_tests::resp::Client;
+use kvorum_tests::say;
+use kvorum_tests::wait::{until, until_true};
+use rustix::process::{Pid, Signal, kill_process};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::process::{Child, Command};
+use tempfile::{NamedTempFile, TempDir};
+
+struct Demo {
+    child: Child,
+    log: NamedTempFile,
+    temporary: TempDir,
+}
+
+/// Returns the addresses for the clients of three nodes, with all ports between them free.
+fn three_addresses() -> [SocketAddr; 3] {
+    loop {
+        let all: Vec<SocketAddr> = (0..23).map(|_| free_address()).collect();
+        if all.is_sorted_by(|one, next| one.port() + 1 == next.port()) {
+            return [all[0], all[10], all[20]];
+        }
+    }
+}
+
+impl Demo {
+    fn start(first: SocketAddr, flags: &[&str]) -> Demo {
+        let (log, temporary, mut command) =
+            (NamedTempFile::new().unwrap(), TempDir::new().unwrap(), Command::new(binary()));
+        command.args(["demo", "--port", &first.port().to_string(), "--restart-after", "1"]).args(flags);
+        // A node of the demo must not take the settings of a real one.
+        command
+            .env("TMPDIR", temporary.path())
+            .env("KVORUM_PASSWORD_FILE", "missing")
+            .stdout(log.reopen().unwrap());
+        let demo = Demo { child: command.spawn().unwrap(), log, temporary };
+        demo.word_after("Ctrl-C ");
+        demo
+    }
+
+    fn word_after(&self, text: &str) -> String {
+        let word = || {
+            let said = std::fs::read_to_string(&self.log).unwrap();
+            said.split_once(text)
+                .and_then(|(_, rest)| Some(rest.split_once([' ', '\n'])?.0.to_owned()))
+                .ok_or(said.clone())
+        };
+        until(3 * PATIENCE, text, word).0
+    }
+
+    fn end(&mut self, signal: Signal) -> Option<i32> {
+        kill_process(Pid::from_child(&self.child), signal).unwrap();
+        self.child.wait().unwrap().code()
+    }
+}
+
+impl Drop for Demo {
+    fn drop(&mut self) {
+        self.child.kill().unwrap();
+        self.child.wait().unwrap();
+    }
+}
+
+fn signal(process: &str, signal: Signal) {
+    kill_process(Pid::from_raw(process.parse().unwrap()).unwrap(), signal).unwrap();
+}
+
+fn wait_for_value(address: SocketAddr, value: &str) {
+    until_true(PATIENCE, "the node has the value", || {
+        let reply =
+            Client::connect(address, PATIENCE).ok().and_then(|mut client| client.ask(&["GET", "k"]).ok());
+        reply.and_then(|reply| reply.text()).is_some_and(|text| text == value)
+    });
+}
+
+#[test]
+fn a_killed_node_comes_back_and_ctrl_c_leaves_nothing() {
+    let addresses = three_addresses();
+    let mut demo = Demo::start(addresses[0], &["--mode", "redis"]);
+    converse(&mut Client::connect(addresses[0], PATIENCE).unwrap(), "INCR k => 1");
+    signal(&demo.word_after("kill -9 "), Signal::KILL);
+    let again = demo.word_after("node n3 is back, as process ");
+    wait_for_value(addresses[2], "1");
+    signal(&again, Signal::STOP);
+    assert_eq!(demo.end(Signal::INT), Some(0));
+    assert!(addresses.iter().all(|address| TcpStream::connect(address).is_err()));
+    assert_eq!(demo.temporary.path().read_dir().unwrap().count(), 0);
+}
+
+// Tier: long
+#[test]
+fn the_server_from_npm_runs_the_demo_and_bullmq_works_through_a_kill() {
+    let (folder, port) = (TempDir::new().unwrap(), three_addresses()[0].port().to_string());
+    let packed = folder.path().to_str().unwrap();
+    run(root().join("deploy/pack-npm.sh"), &[binary().to_str().unwrap(), packed]);
+    say(run("node", &["tests/clients/queues/packed_demo.mjs", packed, &port]));
+}
+
+#[test]
+fn no_node_outlives_a_killed_demo_and_a_named_folder_keeps_its_data() {
+    let (addresses, folder) = (three_addresses(), TempDir::new().unwrap());
+    let (flags, port) = (["--data", folder.path().to_str().unwrap()], addresses[0].port().to_string());
+    let mut demo = Demo::start(addresses[0], &flags);
+    converse(&mut Client::connect(addresses[1], PATIENCE).unwrap(), "SET k kept => OK");
+    assert_eq!(demo.end(Signal::KILL), None);
+    let is_running = |process: std::fs::DirEntry| {
+        String::from_utf8_lossy(&std::fs::read(process.path().join("cmdline")).unwrap_or_default())
+            .contains(flags[1])
+    };
+    until_true(PATIENCE, "all nodes have ended", || {
+        !std::fs::read_dir("/proc").unwrap().flatten().any(is_running)
+    });
+
+    let refuses = |more: &[&str], why: &str| {
+        let output = kvorum(&[&["demo", "--port", &port], &flags[..], more].concat());
+        assert!(output.status.code() == Some(1) && complaint(&output).contains(why), "{output:?}");
+    };
+    refuses(&["--nodes", "2"], "has a larger cluster");
+    refuses(&["--mode", "redis"], "the other --mode");
+    let taken = TcpListener::bind(addresses[1]).unwrap();
+    refuses(&[], "choose others with --port");
+    drop(taken);
+    let mut demo = Demo::start(addresses[0], &flags);
+    wait_for_value(addresses[2], "kept");
+    assert_eq!(demo.end(Signal::TERM), Some(0));
+}
