@@ -9,9 +9,9 @@ USER 65532:65532
 # On these addresses a node starts only with a password and certificates, or with --insecure-without-auth.
 ENV PATH=/usr/bin \
     KVORUM_DATA=/data \
-    KVORUM_LISTEN=0.0.0.0:7379 \
-    KVORUM_SERVER_ADMIN=0.0.0.0:7380 \
-    KVORUM_PEER=0.0.0.0:7381
+    KVORUM_LISTEN=*:7379 \
+    KVORUM_SERVER_ADMIN=*:7380 \
+    KVORUM_PEER=*:7381
 VOLUME /data
 EXPOSE 7379 7380 7381
 

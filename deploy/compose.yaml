@@ -1,7 +1,6 @@
 # Three nodes with TLS and a password on one machine. docs/deploy.md says how to make the secrets.
 #
-#   FIRST=--bootstrap docker compose up --wait    the first time
-#   docker compose up --wait                      afterwards
+#   docker compose up --wait
 #
 # With MODE=redis the first time, the cluster is one replicated Redis: docs/one-redis.md.
 name: kvorum
@@ -15,7 +14,7 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   environment:
     KVORUM_CERTS: /secrets
-    KVORUM_LISTEN_SENTINEL: 0.0.0.0:26379
+    KVORUM_LISTEN_SENTINEL: "*:26379"
     KVORUM_PASSWORD_FILE: /secrets/password
     KVORUM_MEMORY: 256M
     KVORUM_MODE: ${MODE:-available}
@@ -25,7 +24,7 @@ x-node: &node
 services:
   n1:
     <<: *node
-    command: [server, --name=n1, --advertise=n1, "--admin-name=localhost:7380", "${FIRST:---join=n2:7381}"]
+    command: [server, --name=n1, --advertise=n1, "--admin-name=localhost:7380", "--bootstrap-with=n2:7381,n3:7381"]
     ports: ["127.0.0.1:7379:7379", "127.0.0.1:7380:7380"]
     volumes: ["n1:/data", "./secrets/node:/secrets:ro"]
   n2:

@@ -37,6 +37,8 @@ metadata:
     app.kubernetes.io/instance: "kvorum"
     app.kubernetes.io/name: "kvorum"
     app.kubernetes.io/version: "0.1.0"
+  annotations:
+    kvorum/min-machines: "3"
 spec:
   clusterIP: None
   # A node becomes ready only after the others have reached it.
@@ -96,6 +98,7 @@ spec:
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
+          minDomains: 3
           whenUnsatisfiable: DoNotSchedule
           nodeTaintsPolicy: Honor
           labelSelector:

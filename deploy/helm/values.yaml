@@ -13,6 +13,9 @@ image:
 
 # Drain the last node before you lower this.
 replicas: 3
+# Pods wait until they can spread over so many machines. `auto` is 3 for a new release, and what it was in an upgrade.
+# Give 1 to try the chart on one machine.
+minMachines: auto
 # Has no effect: pod 0 begins the cluster when all other pods have answered that they are empty.
 bootstrap: false
 # Lets an upgrade begin although only some members are ready.

@@ -342,6 +342,12 @@ impl AsyncWrite for AsyncStream {
     }
 }
 
+/// A socket that listens on `::` shows an IPv4 address as an IPv6 one. This returns it as it was.
+pub fn canonical(mut address: SocketAddr) -> SocketAddr {
+    address.set_ip(address.ip().to_canonical());
+    address
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

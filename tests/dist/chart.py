@@ -113,7 +113,7 @@ class Container:
         for variable in self.spec["env"]:
             value = variable.get("value") or fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]
             env[variable["name"]] = re.sub(r"\$\((\w+)\)", lambda found: env[found[1]], value)
-        self.env = {name: value.replace("0.0.0.0", f"127.0.1.{index + 1}") for name, value in env.items()}
+        self.env = {name: re.sub(r"^(0\.0\.0\.0|\*):", f"127.0.1.{index + 1}:", value) for name, value in env.items()}
         self.env.update(PATH=os.environ["PATH"], KVORUM_PARTITIONS="64", KVORUM_REQUEST_TIME="10000")
         self.user = self.pod["securityContext"]["runAsUser"]
         self.program = ["chroot", f"--userspec={self.user}:{self.user}", str(self.root), "/kvorum"]
@@ -169,6 +169,11 @@ def run_hook(release: str) -> tuple[int, bytes]:
     return container.execute(*container.spec["args"])
 
 
+def min_machines(name: str) -> int:
+    constraints = api(f"statefulsets/{name}")["spec"]["template"]["spec"]["topologySpreadConstraints"]
+    return int(constraints[0].get("minDomains", 1))
+
+
 def install_alone() -> bytes:
     """Returns a backup."""
     put_secret("kvorum", "first")
@@ -203,6 +208,7 @@ def install_alone() -> bytes:
     api("statefulsets/kvorum", "DELETE")
     helm("upgrade kvorum CHART --no-hooks --reuse-values --set storage.size=50Gi")
     assert "50Gi" in str(api("statefulsets/kvorum")["spec"]["volumeClaimTemplates"])
+    assert min_machines("kvorum") == 3
     return backup
 
 
@@ -223,7 +229,7 @@ def upgrade_from(commit: str) -> None:
     renamed = subprocess.run(["helm", "upgrade", name, CHART, "--no-hooks", "--set", "nameOverride=kv"], capture_output=True)
     assert f"set fullnameOverride={name}".encode() in renamed.stderr, renamed
     helm(f"upgrade {name} CHART --no-hooks --reuse-values")
-    assert identities() == before
+    assert identities() == before and min_machines(name) == 1
     assert run_hook(name) == (0, b"all members are ready\n")
     for index in 2, 1, 0:
         nodes[index].stop()
@@ -244,6 +250,7 @@ def install_as_dependency(backup: bytes) -> None:
     assert b"kind: Job" not in helm("get hooks shop"), "a new dependency has nothing to check"
     helm("upgrade shop shop --no-hooks --reuse-values")
     assert helm("get hooks shop").count(b"kind: Job") == 2
+    assert [min_machines("shop-kvorum"), min_machines("shop-cache")] == [3, 1]
     helm("install other shop")
     owners = api("statefulsets")["items"] + api("deployments")["items"]
     labels = {owner["metadata"]["name"]: owner["spec"]["template"]["metadata"]["labels"] for owner in owners}

@@ -61,6 +61,8 @@ pub struct Node {
     pub request_time_ms: Option<u32>,
     /// Without a flag it has the server's default `--memory`, not a small one.
     pub has_default_memory: bool,
+    /// It listens on its ports at all addresses of the machine.
+    pub listens_everywhere: bool,
     /// Environment variables for [`Node::spawn`].
     pub variables: Vec<(&'static str, String)>,
     child: Option<Child>,
@@ -80,6 +82,7 @@ impl Node {
             open_files_max: None,
             request_time_ms: Some(10_000),
             has_default_memory: false,
+            listens_everywhere: false,
             variables: Vec::new(),
             child: None,
         }
@@ -89,7 +92,9 @@ impl Node {
         let mut args: Vec<String> = ["server", "--name", &self.name, "--data"].map(String::from).into();
         args.push(self.data.display().to_string());
         for (flag, address) in [("--listen", self.listen), ("--admin", self.admin), ("--peer", self.peer)] {
-            args.extend([flag.into(), address.to_string()]);
+            let address =
+                if self.listens_everywhere { format!("*:{}", address.port()) } else { address.to_string() };
+            args.extend([flag.into(), address]);
         }
         // Many run at once.
         let mut flags = self.flags.iter().map(String::as_str).chain(begin.iter().copied());

@@ -57,6 +57,25 @@ annotations:
 {{- end }}
 {{- end }}
 
+{{/*
+Over how many machines the pods must spread. An upgrade keeps the number that the nodes' Service records: volumes may tie the
+pods of an older release to fewer machines. Offline, the lookups are empty.
+*/}}
+{{- define "kvorum.minMachines" -}}
+{{- $wanted := .Values.minMachines | default "auto" | toString }}
+{{- $running := lookup "v1" "Service" .Release.Namespace (printf "%s-nodes" (include "kvorum.fullname" .)) }}
+{{- if ne $wanted "auto" }}
+{{- if not (regexMatch "^[1-9][0-9]*$" $wanted) }}{{ fail "minMachines must be a number above 0, or `auto`" }}{{ end }}
+{{- $wanted }}
+{{- else if $running }}
+{{- get ($running.metadata.annotations | default dict) "kvorum/min-machines" | default 1 }}
+{{- else if or .Release.IsInstall (lookup "v1" "Service" .Release.Namespace "") }}
+{{- max 1 (min 3 .Values.replicas) }}
+{{- else }}
+{{- 1 }}
+{{- end }}
+{{- end }}
+
 {{- define "kvorum.image" -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}

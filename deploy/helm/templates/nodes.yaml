@@ -1,5 +1,6 @@
 {{- $name := include "kvorum.fullname" . }}
 {{- $isManaged := .Values.tls.certManager.enabled }}
+{{- $machines := include "kvorum.minMachines" . | int }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -24,6 +25,9 @@ spec:
         {{- range prepend (ternary (list .Values.zones.label) list .Values.zones.enabled) "kubernetes.io/hostname" }}
         - maxSkew: 1
           topologyKey: {{ . }}
+          {{- if and (eq . "kubernetes.io/hostname") (gt $machines 1) }}
+          minDomains: {{ $machines }}
+          {{- end }}
           whenUnsatisfiable: DoNotSchedule
           nodeTaintsPolicy: Honor
           labelSelector:
@@ -57,11 +61,11 @@ spec:
             # For the page behind `kubectl port-forward`, and for the Service.
             - { name: KVORUM_ADMIN_NAME, value: "localhost,{{ $name }},{{ $name }}.$(NAMESPACE).svc" }
             {{- if (.Values.sentinel).enabled }}
-            - { name: KVORUM_LISTEN_SENTINEL, value: "0.0.0.0:26379" }
+            - { name: KVORUM_LISTEN_SENTINEL, value: "*:26379" }
             - { name: KVORUM_SENTINEL_NAME, value: {{ .Values.sentinel.name | default "mymaster" | quote }} }
             {{- end }}
             {{- if (.Values.plain).enabled }}
-            - { name: KVORUM_LISTEN_PLAIN, value: "0.0.0.0:6379" }
+            - { name: KVORUM_LISTEN_PLAIN, value: "*:6379" }
             {{- end }}
             {{- if not (.Values.env).TMPDIR }}
             # For `kvorum restore -` and `kvorum backup -`. A large file in an emptyDir could get the pod evicted.

@@ -7,6 +7,7 @@ use super::{Admin, percent_decode, problem};
 use crate::access::{Actor, Denied, KeyUse, Login, LoginError, Port, User};
 use crate::command::CommandError;
 use crate::command::rights::{forbidden_key, no_member, permit_named};
+use crate::stream::canonical;
 use axum::Extension;
 use axum::extract::connect_info::Connected;
 use axum::extract::{ConnectInfo, Request, State};
@@ -114,7 +115,7 @@ pub struct Remote {
 impl Connected<IncomingStream<'_, Queue>> for Remote {
     fn connect_info(stream: IncomingStream<'_, Queue>) -> Remote {
         let address = *stream.remote_addr();
-        Remote { address, local: stream.io().local_addr().unwrap_or(address) }
+        Remote { address: canonical(address), local: canonical(stream.io().local_addr().unwrap_or(address)) }
     }
 }
 

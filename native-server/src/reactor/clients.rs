@@ -34,7 +34,7 @@ use crate::command::{
 };
 use crate::keepalive::keep_alive;
 use crate::pubsub::Address;
-use crate::stream::Stream;
+use crate::stream::{Stream, canonical};
 use crate::tracking::Invalidation;
 use dispatch::{Dispatcher, Mode};
 use kvorum_core::base::{Micros, Now};
@@ -153,8 +153,8 @@ impl Clients {
         let id = shared.connection_total.fetch_add(1, Ordering::Relaxed) + 1;
         let info = Arc::new(ClientInfo::new(
             Address { thread, place: place as u32, id },
-            address,
-            local.or_else(|| stream.local_addr().ok()).unwrap_or(address),
+            canonical(address),
+            canonical(local.or_else(|| stream.local_addr().ok()).unwrap_or(address)),
         ));
         let token = Source::Client(place as u32).token();
         if let Err(error) =

@@ -46,14 +46,33 @@ pub fn told(listened: SocketAddr, advertised: Option<&Advertise>, own: &[IpAddr]
     }
 }
 
+fn is_for_others(address: &IpAddr) -> bool {
+    match address {
+        IpAddr::V4(address) => !address.is_loopback() && !address.is_link_local(),
+        IpAddr::V6(address) => !address.is_loopback() && !address.is_unicast_link_local(),
+    }
+}
+
+/// What `*` stands for: `::`, which also takes IPv4, if others can reach this machine by IPv6.
+pub fn everywhere(own: &[IpAddr]) -> IpAddr {
+    match own.iter().any(|address| address.is_ipv6() && is_for_others(address)) {
+        true => Ipv6Addr::UNSPECIFIED.into(),
+        false => Ipv4Addr::UNSPECIFIED.into(),
+    }
+}
+
+/// Those of which a node that listens on `*` announces one. It prefers IPv4, as it would with 0.0.0.0.
+pub fn preferring_ipv4(mut own: Vec<IpAddr>) -> Vec<IpAddr> {
+    if own.iter().any(|address| address.is_ipv4() && is_for_others(address)) {
+        own.retain(IpAddr::is_ipv4);
+    }
+    own
+}
+
 /// Stands in for 0.0.0.0 and ::, which everybody takes for his own machine: the first address that others may reach, of the
 /// same kind if there is one. A machine without a network has only itself to tell.
 fn reachable(unspecified: IpAddr, own: &[IpAddr]) -> IpAddr {
-    let is_for_others = |address: &&IpAddr| match address {
-        IpAddr::V4(address) => !address.is_loopback() && !address.is_link_local(),
-        IpAddr::V6(address) => !address.is_loopback() && !address.is_unicast_link_local(),
-    };
-    let mut fit: Vec<&IpAddr> = own.iter().filter(is_for_others).collect();
+    let mut fit: Vec<&IpAddr> = own.iter().filter(|address| is_for_others(address)).collect();
     // Who listens on 0.0.0.0 has no IPv6 address; who listens on :: mostly has both.
     fit.retain(|address| address.is_ipv4() || unspecified.is_ipv6());
     let same = fit.iter().find(|address| address.is_ipv4() == unspecified.is_ipv4());

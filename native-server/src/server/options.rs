@@ -1,7 +1,7 @@
 //! The flags of `kvorum server`. They are checked before anything is written, and a mistake is reported with what to
 //! give instead.
 
-use super::advertise::Advertise;
+use super::advertise::{self, Advertise};
 use crate::access::Access;
 use crate::certificates::{Certificates, TlsOptions};
 use crate::tuning::Tunables;
@@ -283,6 +283,9 @@ fn sentinel_name(text: &str) -> Result<String, String> {
 
 /// The address of a flag, looked up.
 fn address_of(flag: &str, text: &str) -> Result<SocketAddr, Unusable> {
+    if let Some(port) = text.strip_prefix("*:").and_then(|port| port.parse().ok()) {
+        return Ok(SocketAddr::new(advertise::everywhere(&advertise::own_addresses()), port));
+    }
     let mut found = text.to_socket_addrs().map_err(|error| Unusable {
         message: format!("--{flag} {text}: {error}; give it as HOST:PORT, for example 127.0.0.1:7379"),
         may_pass: error.kind() != std::io::ErrorKind::InvalidInput,

@@ -305,6 +305,7 @@ fn settings(
     (access, certificates): Secrets,
 ) -> NodeSettings {
     let (advertised, own) = (options.advertise.as_ref(), advertise::own_addresses());
+    let own = if options.peer.starts_with('*') { advertise::preferring_ipv4(own) } else { own };
     let told = |listener: &TcpListener, flag: &str, port: Option<u16>| match listener.local_addr() {
         Ok(address) => {
             let port = port.unwrap_or(address.port());

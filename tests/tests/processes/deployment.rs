@@ -146,6 +146,25 @@ fn the_chart_takes_numbers_and_quoted_booleans_as_they_are_meant() {
     }
 }
 
+#[test]
+fn a_new_release_needs_three_machines_unless_it_is_told_otherwise() {
+    let Some(folder) = folder_of("helm") else { return };
+    for (flags, wanted) in [
+        ("--set zones.enabled=true", &["3"][..]),
+        ("--set replicas=2", &["2"]),
+        ("--set minMachines=1", &[]),
+        ("--is-upgrade", &[]),
+        ("--is-upgrade --set minMachines=5", &["5"]),
+    ] {
+        let words: Vec<&str> =
+            ["template", "shop", "deploy/helm"].into_iter().chain(flags.split(' ')).collect();
+        let rendered = run(folder.join("helm"), &words);
+        let found: Vec<&str> =
+            rendered.lines().filter_map(|line| line.trim().strip_prefix("minDomains: ")).collect();
+        assert_eq!(found, wanted, "{flags}");
+    }
+}
+
 // Tier: long
 #[test]
 fn the_chart_is_installed_upgraded_and_a_dependency_on_a_real_api_server() {

@@ -3,13 +3,14 @@
 
 use crate::backup::bytes_of;
 use kvorum_tests::cluster::{Cluster, Status, wait_whole};
-use kvorum_tests::http::request;
+use kvorum_tests::http::{get, request};
 use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::{Node, PATIENCE};
-use kvorum_tests::resp::Reply;
+use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
 use kvorum_tests::wait::until;
+use std::process::Command;
 use std::time::Duration;
 
 /// So long a cut that the system's next try to send is some 20 seconds behind its end.
@@ -30,6 +31,51 @@ fn a_mended_network_is_used_within_seconds() {
         say(format!("whole {:.1} s after a cut of {} s", took.as_secs_f64(), CUT.as_secs()));
         for node in &cluster.nodes {
             assert_eq!(node.client().ask(&["SET", &node.name, "v"]).unwrap(), Reply::ok());
+        }
+    });
+}
+
+/// The image listens in this way.
+#[test]
+fn a_star_listens_on_the_kinds_of_address_that_the_machine_has_and_announces_ipv4_if_it_can() {
+    let name =
+        "network::a_star_listens_on_the_kinds_of_address_that_the_machine_has_and_announces_ipv4_if_it_can";
+    in_own_network(name, |_| {
+        let ip = |line: &str| Command::new("ip").args(line.split(' ')).status().unwrap().success();
+        let (v4, v6) = ("192.0.2.5", "[fd00::5]");
+        for (change, hosts) in
+            [("add 192.0.2.5", &[v4][..]), ("add fd00::5", &[v4, v6]), ("del 192.0.2.5", &[v6])]
+        {
+            let prefix = if change.contains(':') { "/64" } else { "/24" };
+            if !ip(&format!("address {change}{prefix} dev lo")) {
+                return say("SKIPPED: this kernel has no IPv6");
+            }
+            let dir = tempfile::tempdir().unwrap();
+            let mut nodes = ["n1", "n2"]
+                .map(|name| Node::new(dir.path(), name, &["--partitions=64", "--insecure-without-auth"]));
+            let seed = format!("{}:{}", hosts[0], nodes[0].peer.port());
+            for (node, begin) in nodes.iter_mut().zip([&["--bootstrap"][..], &["--join", &seed]]) {
+                node.listens_everywhere = true;
+                node.spawn(begin);
+            }
+            wait_whole(&mut nodes, PATIENCE);
+            assert!(get(nodes[1].admin, "/status").unwrap().text().contains(&seed), "{hosts:?}");
+            for host in hosts.iter().chain(&["127.0.0.1"]) {
+                let address = format!("{host}:{}", nodes[1].listen.port());
+                let mut client = Client::connect(address.parse().unwrap(), PATIENCE).unwrap();
+                assert_eq!(client.ask(&["SET", "k", "v"]).unwrap(), Reply::ok());
+                let info = client.ask(&["CLIENT", "INFO"]).unwrap().text().unwrap();
+                assert!(
+                    info.contains(&format!(" addr={host}:")) && info.contains(&format!("laddr={address}")),
+                    "{info}"
+                );
+                assert_eq!(
+                    get(format!("{host}:{}", nodes[1].admin.port()).parse().unwrap(), "/readyz")
+                        .unwrap()
+                        .status,
+                    200
+                );
+            }
         }
     });
 }
