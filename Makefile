@@ -61,7 +61,7 @@ test-steps:
 	@$(SIDE_BY_SIDE) unit-core soak-quick wasm-test-node wasm-test-browser page-test-browser
 	@$(MAKE) process-test
 ci-steps:
-	@$(SIDE_BY_SIDE) fmt tidy lint clippy no-std unit-server unit-wasm soak-ci sabotage-recorded wasm-test page-test
+	@$(SIDE_BY_SIDE) fmt tidy lint clippy no-std unit-server examples unit-wasm soak-ci sabotage-recorded wasm-test page-test
 	@$(MAKE) process-test
 test-long-steps:
 	@$(SIDE_BY_SIDE) optimized-server tarball soak-long sabotage-long unit-core-long fuzz-short valgrind long-test-tools released-server
@@ -82,7 +82,8 @@ fmt: | rust-tools
 tidy: | server
 clippy: | tidy
 unit-server: | clippy
-sabotage-recorded: | unit-server
+examples: | unit-server
+sabotage-recorded: | examples
 soak-ci: | page-test-browser
 unit-wasm: | no-std
 no-std: | store-module
@@ -178,7 +179,7 @@ no-std: rust-tools ## The core compiles without std, for bare metal
 
 # ---- Rust tests
 
-.PHONY: unit-core unit-core-long unit-server valgrind unit-wasm process-build process-test fuzz-short
+.PHONY: unit-core unit-core-long unit-server examples valgrind unit-wasm process-build process-test fuzz-short
 unit-core:
 	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-core --lib -- $(TEST)'
 unit-core-long:
@@ -187,6 +188,9 @@ unit-core-long:
 SERVER_TESTS = RUST_MIN_STACK=16777216 $(CARGO) test --quiet --config profile.dev.package.kvorum-server.opt-level=0 $(NATIVE) --lib
 unit-server:
 	$(STEP) '$(SERVER_TESTS) -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
+# With the server among the packages, they share its build of the core.
+examples:
+	$(STEP) '$(CARGO) test $(NATIVE) -p kvorum-core --examples'
 VALGRIND := valgrind --quiet --error-exitcode=9 --leak-check=full --errors-for-leak-kinds=definite --show-leak-kinds=definite
 # The tests that are left out measure time, or take many minutes there.
 valgrind: ## The tests of the bridge to Lua under valgrind
@@ -335,10 +339,11 @@ target/pgo/kvorum.profdata: target/pgo/$(STATIC)/dist/kvorum deploy/train.sh
 static-server: target/pgo/kvorum.profdata
 	$(call build-static,-Cprofile-use=$(CURDIR)/$<)
 
-dist: web ## An optimized static Linux binary with the page, a tarball, a .deb and the context of an image, into target/packages
+dist: web ## An optimized static Linux binary with the page, a tarball, a .deb, packages for npm and the context of an image, into target/packages
 	$(NEED) dpkg-deb
 	@$(MAKE) static-server
 	deploy/pack.sh "$(DIST_BIN)" target/packages
+	REPOSITORY='$(REPOSITORY)' deploy/pack-npm.sh "$(DIST_BIN)" target/packages
 dist-check: dist ## That binary in an empty root folder, and the .deb under systemd in a throw-away Debian; needs root or sudo
 	$(NEED) curl redis-cli ip debian-root
 	tests/dist/empty-root.sh target/packages/kvorum

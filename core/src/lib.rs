@@ -15,6 +15,10 @@
 //! - [`version`]: dotted version vectors, siblings and their merge;
 //! - [`sim::run`]: a simulated cluster with faults and checkers, determined by one seed.
 //!
+//! The folder `examples` has a durable store on files, a write with a quorum, and a simulation.
+//!
+//! The crate is `no_std`. Its feature **`std`** adds `storage::FileStorage` and `storage::FolderLock`, for Unix.
+//!
 //! The modules `value`, `message`, `register`, `control`, `data`, `command` and `node` are internal. They are public only because
 //! Kvorum's own server and WebAssembly module drive them, and any release may change them. The same holds for the rest
 //! of [`sim`].
