@@ -343,7 +343,7 @@ dist: web ## An optimized static Linux binary with the page, a tarball, a .deb, 
 	$(NEED) dpkg-deb
 	@$(MAKE) static-server
 	deploy/pack.sh "$(DIST_BIN)" target/packages
-	REPOSITORY='$(REPOSITORY)' deploy/pack-npm.sh "$(DIST_BIN)" target/packages
+	REPOSITORY='$(REPOSITORY)' deploy/pack-npm.sh "$(DIST_BIN)" target/packages/image/LICENSES target/packages
 dist-check: dist ## That binary in an empty root folder, and the .deb under systemd in a throw-away Debian; needs root or sudo
 	$(NEED) curl redis-cli ip debian-root
 	tests/dist/empty-root.sh target/packages/kvorum

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# pack-npm.sh BINARY OUT: packs a binary of this machine's architecture for npm, and the package `kvorum-server` that finds it.
+# pack-npm.sh BINARY LICENSES OUT: packs a binary of this machine's architecture for npm, and `kvorum-server`, which finds it.
 set -euo pipefail
 umask 022
-binary=$(realpath "${1:?usage: pack-npm.sh BINARY OUT}")
-out=$(realpath -m "${2:?usage: pack-npm.sh BINARY OUT}")
+binary=$(realpath "${1:?usage: pack-npm.sh BINARY LICENSES OUT}")
+licences=$(realpath "${2:?usage: pack-npm.sh BINARY LICENSES OUT}")
+out=$(realpath -m "${3:?usage: pack-npm.sh BINARY LICENSES OUT}")
 cd "$(dirname "$0")/.."
 version=$("$binary" --version | cut -d' ' -f2)
 arch=$(node --print process.arch)
@@ -19,7 +20,7 @@ mkdir -p "$out"
 rm -f "$out"/kvorum-server-*.tgz
 
 install -D "$binary" "$work/binary/kvorum"
-deploy/licences.py >"$work/binary/LICENSES"
+cp "$licences" "$work/binary/LICENSES"
 echo '{ "preferUnplugged": true, "license": "MIT OR Apache-2.0" }' >"$work/binary/package.json"
 pack binary "name=kvorum-server-linux-$arch" "description=The binary of kvorum-server for Linux on $arch" 'os[0]=linux' "cpu[0]=$arch"
 

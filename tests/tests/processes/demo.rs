@@ -96,7 +96,7 @@ fn a_killed_node_comes_back_and_ctrl_c_leaves_nothing() {
 fn the_server_from_npm_runs_the_demo_and_bullmq_works_through_a_kill() {
     let (folder, port) = (TempDir::new().unwrap(), three_addresses()[0].port().to_string());
     let packed = folder.path().to_str().unwrap();
-    run(root().join("deploy/pack-npm.sh"), &[binary().to_str().unwrap(), packed]);
+    run(root().join("deploy/pack-npm.sh"), &[binary().to_str().unwrap(), "LICENSE-MIT", packed]);
     say(run("node", &["tests/clients/queues/packed_demo.mjs", packed, &port]));
 }
 
