@@ -29,7 +29,8 @@ pub fn text_of(value: LuaValue<'_>) -> Option<Cow<'_, [u8]>> {
 /// A number as C writes it with `%.*g`.
 pub fn number_text(number: f64, digits: usize) -> String {
     if !number.is_finite() {
-        return number.to_string().to_lowercase();
+        let sign = if number.is_sign_negative() { "-" } else { "" };
+        return format!("{sign}{}", if number.is_nan() { "nan" } else { "inf" });
     }
     let digits = digits.max(1);
     let trimmed = |text: &str| match text.contains('.') {

@@ -63,6 +63,10 @@ fn values_are_turned_as_in_redis() {
     assert_eq!(eval(r#"return cjson.decode('{"a":[1,{"b":"c"}]}').a[2].b"#), text("c"));
     assert_eq!(eval(r"return cjson.encode({'\255/\n\1'})"), Value::Bulk(b"[\"\xff\\/\\n\\u0001\"]".to_vec()));
     assert_eq!(eval("return redis.sha1hex('')"), text("da39a3ee5e6b4b0d3255bfef95601890afd80709"));
+    for number in ["0/0", "-(0/0)", "1/0", "-1/0"] {
+        let is_same = format!("return redis.sha1hex({number}) == redis.sha1hex(tostring({number}))");
+        assert_eq!(eval(&is_same), Value::Integer(1), "{number}");
+    }
     assert_eq!(eval("#!lua name=x\nreturn 1"), Value::Integer(1));
     for (number, answer) in [
         ("-0.0", "0"),
