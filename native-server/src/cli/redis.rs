@@ -24,6 +24,9 @@ mod backlog;
 mod follow;
 mod lag;
 mod large_keys;
+
+pub(super) use connection::write_command;
+pub(super) use elements::{id_in, id_text};
 mod tracking;
 
 use super::client::Client;

@@ -4,6 +4,7 @@
 //! claimed, and deleted again.
 
 use crate::admin::{Entry, Page};
+use crate::cli::redis::{id_in, id_text, write_command};
 use kvorum_core::base::checksum;
 use kvorum_core::value::Kind;
 use std::collections::{BTreeSet, HashSet};
@@ -14,34 +15,16 @@ pub const PENDING_COUNT_MAX: usize = 2_000_000;
 /// Redis holds the entries that a group has read below those that were added, so that number is set last.
 const ADDED_MAX: &[u8] = b"9223372036854775807";
 
-type Id = (u64, u64);
-
-fn id_in(word: &[u8]) -> Option<Id> {
-    let (ms, sequence) = str::from_utf8(word).ok()?.split_once('-')?;
-    Some((ms.parse().ok()?, sequence.parse().ok()?))
-}
-
-fn text_of((ms, sequence): Id) -> String {
-    format!("{ms}-{sequence}")
-}
+type Id = u128;
 
 fn unreadable() -> io::Error {
     io::Error::other("the node's answer has an element that cannot be read")
 }
 
-fn write_command(out: &mut dyn Write, words: &[&[u8]]) -> io::Result<()> {
-    write!(out, "*{}\r\n", words.len())?;
-    words.iter().try_for_each(|word| {
-        write!(out, "${}\r\n", word.len())?;
-        out.write_all(word)?;
-        out.write_all(b"\r\n")
-    })
-}
-
 pub fn write_string(out: &mut dyn Write, Entry { key, value, expires_at_ms, .. }: &Entry) -> io::Result<()> {
     match expires_at_ms {
-        0 => write_command(out, &[b"SET", key, value]),
-        at => write_command(out, &[b"SET", key, value, b"PXAT", at.to_string().as_bytes()]),
+        0 => write_command(out, [&b"SET"[..], key, value]),
+        at => write_command(out, [&b"SET"[..], key, value, b"PXAT", at.to_string().as_bytes()]),
     }
 }
 
@@ -96,7 +79,7 @@ impl<'a> Collection<'a> {
         entry: &'a Entry,
         pending: PendingIds,
     ) -> io::Result<Collection<'a>> {
-        write_command(out, &[b"DEL", &entry.key])?;
+        write_command(out, [&b"DEL"[..], &entry.key])?;
         let stream = Stream { pending: pending.ids, ..Stream::default() };
         Ok(Collection { out, key: &entry.key, kind: entry.kind, expires_at_ms: None, stream })
     }
@@ -104,7 +87,7 @@ impl<'a> Collection<'a> {
     /// `name` may have two words.
     fn command(&mut self, name: &str, arguments: &[&[u8]]) -> io::Result<()> {
         let words = name.split(' ').map(str::as_bytes).chain([self.key]).chain(arguments.iter().copied());
-        write_command(self.out, &words.collect::<Vec<_>>())
+        write_command(self.out, words)
     }
 
     pub fn add(&mut self, page: &Page) -> io::Result<()> {
@@ -161,7 +144,7 @@ impl<'a> Collection<'a> {
         {
             self.stream.pending.remove(&id);
             self.stream.placeholders.extend((self.stream.entry_count > 0).then_some(id));
-            self.command("XADD", &[text_of(id).as_bytes(), b"", b""])?;
+            self.command("XADD", &[id_text(id).as_bytes(), b"", b""])?;
         }
         Ok(())
     }
@@ -208,7 +191,7 @@ impl<'a> Collection<'a> {
             self.end_entries()?;
             let Stream { placeholders, entry_count, last_id, removed_count, deleted_id, .. } =
                 std::mem::take(&mut self.stream);
-            placeholders.into_iter().try_for_each(|id| self.command("XDEL", &[text_of(id).as_bytes()]))?;
+            placeholders.into_iter().try_for_each(|id| self.command("XDEL", &[id_text(id).as_bytes()]))?;
             self.command("XTRIM", &[b"MAXLEN", entry_count.to_string().as_bytes()])?;
             let (added, deleted) =
                 (entry_count.saturating_add(removed_count).to_string(), deleted_id.unwrap_or("0-0".into()));

@@ -73,6 +73,20 @@ pub struct Connection {
     ends: Vec<usize>,
 }
 
+/// Writes a command in RESP.
+pub fn write_command(
+    out: &mut (impl Write + ?Sized),
+    words: impl IntoIterator<Item: AsRef<[u8]>, IntoIter: Clone>,
+) -> std::io::Result<()> {
+    let mut words = words.into_iter();
+    write!(out, "*{}\r\n", words.clone().count())?;
+    words.try_for_each(|word| {
+        write!(out, "${}\r\n", word.as_ref().len())?;
+        out.write_all(word.as_ref())?;
+        out.write_all(b"\r\n")
+    })
+}
+
 impl Connection {
     pub fn open(address: &Address) -> Result<Connection, String> {
         let hint = |why: String| match (why.contains("certificate") || why.contains("refused"), &address.tls)
@@ -143,14 +157,8 @@ impl Connection {
     }
     /// Adds a command to those that [`Connection::replies`] sends.
     pub fn push(&mut self, words: impl IntoIterator<Item: AsRef<[u8]>, IntoIter: Clone>) {
-        let words = words.into_iter();
         // Writing to a Vec cannot fail.
-        let _ = write!(self.out, "*{}\r\n", words.clone().count());
-        for word in words {
-            let _ = write!(self.out, "${}\r\n", word.as_ref().len());
-            self.out.extend_from_slice(word.as_ref());
-            self.out.extend_from_slice(b"\r\n");
-        }
+        let _ = write_command(&mut self.out, words);
         self.ends.push(self.out.len());
     }
     /// Sends them, and returns a reply for each.

@@ -134,7 +134,15 @@ fn bytes_of(words: &[&[u8]]) -> usize {
 
 /// Redis before 6.2 has no exclusive ranges.
 pub fn id_after(id: &[u8]) -> Option<String> {
-    let (ms, sequence) = std::str::from_utf8(id).ok()?.split_once('-')?;
-    let id = u128::from(ms.parse::<u64>().ok()?) << 64 | u128::from(sequence.parse::<u64>().ok()?);
-    id.checked_add(1).map(|next| format!("{}-{}", next >> 64, next as u64))
+    id_in(id)?.checked_add(1).map(id_text)
+}
+
+/// Parses the id of a stream entry into a number that has the same order.
+pub fn id_in(word: &[u8]) -> Option<u128> {
+    let (ms, sequence) = std::str::from_utf8(word).ok()?.split_once('-')?;
+    Some(u128::from(ms.parse::<u64>().ok()?) << 64 | u128::from(sequence.parse::<u64>().ok()?))
+}
+
+pub fn id_text(id: u128) -> String {
+    format!("{}-{}", id >> 64, id as u64)
 }

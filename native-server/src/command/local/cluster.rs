@@ -84,7 +84,7 @@ fn alone_at(view: &View, address: SocketAddr) -> View {
     let mut view = view.clone();
     let topology = Arc::make_mut(&mut view.topology);
     topology.members.retain(|member| member.id == view.me);
-    let listen = SocketAddr::new(address.ip().to_canonical(), address.port()).to_string();
+    let listen = crate::stream::canonical(address).to_string();
     topology.members.iter_mut().for_each(|member| member.listen.clone_from(&listen));
     topology.partitions.iter_mut().for_each(|partition| partition.owners = [view.me].into_iter().collect());
     view
