@@ -4,8 +4,8 @@
 //! An owner sees each change when it applies a step. Another node asks the nearest owner to tell it. Because
 //! such a message may get lost, the first waiter of each key also looks once a second.
 //!
-//! A new entry of a stream wakes one waiter of each consumer group, and all that have no group. Nobody knows
-//! how many entries a group lacks, so a consumer that has been served has the next ones look.
+//! A new entry of a stream wakes one waiter of each consumer group, and every `XREAD` client. The number of
+//! undelivered entries is not tracked, so a consumer that gets entries wakes the next waiters of its group.
 
 use super::paxos::{ReplyTo, electorate, nearest};
 use crate::base::{BTreeMap, BTreeSet, Bug, MemberId, Micros, hash_key};

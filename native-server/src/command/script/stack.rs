@@ -3,8 +3,8 @@
 //! Lua raises an error with `longjmp`, which would skip the destructors of the Rust values on its way. So no
 //! call of its C API may raise one while Rust code runs:
 //!
-//! - The allocator refuses memory only inside [`Frame::call`], where Lua catches the error. Elsewhere it gives
-//!   what is asked, and each push checks the limit beforehand.
+//! - The allocator refuses memory only inside [`Frame::call`], where Lua catches the error. Outside that call
+//!   no allocation fails, so each push checks the memory limit first.
 //! - Tables are read and written raw, so no metamethod runs, and their keys are checked. No userdata exists, so
 //!   the collector runs no finalizer.
 //! - A [`Function`] returns its error. [`call_function`] raises that once all Rust values are gone.
@@ -400,7 +400,7 @@ impl Frame {
     #[inline]
     pub fn with_commands<T>(&self, work: impl FnOnce(&mut Commands<'_>) -> T) -> Result<T> {
         let mut commands = self.shared().commands.take().ok_or("no command can run here")?;
-        // SAFETY: `State::enter` still borrows it, and nobody else can take it meanwhile.
+        // SAFETY: `State::enter` still borrows the commands, and the cell stays empty while this reference lives.
         let result = work(unsafe { commands.as_mut() });
         self.shared().commands.set(Some(commands));
         Ok(result)
