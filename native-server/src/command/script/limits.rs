@@ -103,14 +103,16 @@ pub fn begin_long_call(bytes: usize) {
     }
 }
 
-/// Whether the time of the running script is over.
+/// Whether the time of the running script is over. Once it is, it stays so, although a later reading of the
+/// clock may be lower: the script has been cut short, and its error must not pass for its own.
 pub fn is_late() -> bool {
     let Some(deadline) = DEADLINE.get().filter(|deadline| deadline.earliest <= Instant::now()) else {
         return false;
     };
     let now = Instant::now();
     let left = deadline.cpu_time.saturating_sub(cpu_time_at(now));
-    DEADLINE.set(Some(Deadline { earliest: now + left, ..deadline }));
+    let cpu_time = if left.is_zero() { Duration::ZERO } else { deadline.cpu_time };
+    DEADLINE.set(Some(Deadline { cpu_time, earliest: now + left }));
     left.is_zero()
 }
 
@@ -147,5 +149,17 @@ mod tests {
             while cpu_time() < began + time_max {}
         });
         assert!(was_late && !is_late());
+    }
+
+    #[test]
+    fn a_run_that_was_cut_short_stays_late_when_the_clock_is_corrected() {
+        let time_max = Duration::from_millis(50);
+        let ((), was_late) = limited(time_max, || {
+            std::thread::sleep(time_max);
+            READING.set(Some((cpu_time() + 2 * time_max, Instant::now() + Duration::from_secs(60))));
+            assert!(in_time().is_err());
+            READING.set(None);
+        });
+        assert!(was_late);
     }
 }
