@@ -80,11 +80,12 @@ impl RecordPage {
     /// Lends the key and the value of a record.
     #[inline]
     pub fn get(&self, index: usize) -> Option<(&[u8], &[u8])> {
-        let value = match self.places.get(index)?.value {
+        let (Place { key, value }, bytes) = (*self.places.get(index)?, &self.bytes[..]);
+        let value = match value {
             [SHARED, index] => &self.shared[index as usize],
-            value => &self.bytes[range_of(value)],
+            value => &bytes[range_of(value)],
         };
-        Some((self.key(index)?, value))
+        Some((&bytes[key[0] as usize + self.prefix_bytes..key[1] as usize], value))
     }
 
     /// Returns a value to keep. It may keep the whole page in memory.

@@ -226,7 +226,7 @@ impl<'a> Replies<'a> {
             }
         }
     }
-    #[inline]
+    #[inline(always)] // A call costs more than the usual header.
     fn header(&mut self, kind: u8, count: usize) {
         // Headers of a known length are written without a loop or a call.
         let digit = |unit: usize| b'0' + (count / unit % 10) as u8;

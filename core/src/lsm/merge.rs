@@ -6,7 +6,7 @@ use super::{
     entry::{Kind, compare, key_prefix},
     memtable::{Memtable, Position, Slot},
     ranges::Ranges,
-    table::{Loader, TableCursor},
+    table::{Loader, TableCursor, Walk},
     version::Run,
 };
 use crate::base::RecordPage;
@@ -102,6 +102,22 @@ impl Source {
         };
         ranges.covering(key).cloned()
     }
+
+    /// Whether it may remove any key of `from..to` from older sources.
+    fn may_remove_in(&self, from: &[u8], to: &[u8]) -> bool {
+        let overlaps = |ranges: &Ranges| !ranges.overlapping(from, to).is_empty();
+        match &self.ranges {
+            SourceRanges::None => false,
+            SourceRanges::Own(ranges) => overlaps(ranges),
+            SourceRanges::Memory(table) => overlaps(&table.ranges),
+            // Further tables are not searched.
+            SourceRanges::Run(run) => match run.table_of(from) {
+                Some(table) => *to > table.to || overlaps(&table.ranges),
+                None => run.overlaps(from, to),
+            },
+        }
+    }
+
     fn seek(&mut self, loader: &mut Loader<'_>, start: Start<'_>) -> Result<(), Error> {
         match (&mut self.content, start) {
             (Content::Copied { copied, at }, Start::From(key)) => *at = copied.seek(|other| other < key),
@@ -302,6 +318,25 @@ impl Merge {
         self.skip(loader)?;
         self.find(loader)
     }
+
+    /// A shortcut for [`Merge::next`] upwards: moves on through the current block of a table, before `end`,
+    /// while no other source has a record or removes one, and `take` accepts them.
+    pub(super) fn walk_block(&mut self, end: &[u8], take: &mut impl Walk) {
+        let Some(at) = self.current.filter(|_| !self.is_reverse) else { return };
+        let (newer, rest) = self.sources.split_at_mut(at);
+        let [Source { content: Content::Run { cursor: Some(cursor), .. }, key, prefix, .. }, older @ ..] =
+            rest
+        else {
+            return;
+        };
+        let others = newer.iter().chain(&*older).filter(|other| !other.is_done).filter_map(Source::key);
+        let end = others.fold(end, |end, other| if compare(other, end).is_lt() { other } else { end });
+        if !newer.iter().any(|newer| newer.may_remove_in(key, end)) {
+            self.looked_at += cursor.walk_block(key, end, take);
+            *prefix = key_prefix(key);
+        }
+    }
+
     /// Steps all sources that stand at the current key past it.
     fn skip(&mut self, loader: &mut Loader<'_>) -> Result<(), Error> {
         let Some(at) = self.current else { return Ok(()) };

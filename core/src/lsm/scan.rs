@@ -22,9 +22,6 @@ const KEYS_BYTES: usize = 2048;
 /// A page begins with room for at most so many records.
 const RESERVED_COUNT_MAX: u32 = 128;
 
-/// Gets the key and the value of a record, and the merge that stands at it.
-type Take<'a> = dyn FnMut(&[u8], &[u8], &Merge) + 'a;
-
 /// Makes keys of a page, many with one allocation.
 struct Keys(BytesMut);
 
@@ -237,7 +234,8 @@ impl Scan {
     fn finish(&self, storage: &dyn Storage, cache: Cache<'_>) -> Result<ScanPage, Error> {
         let mut entries = Vec::with_capacity(self.range.limit.min(RESERVED_COUNT_MAX) as usize);
         let mut keys = Keys(BytesMut::new());
-        let take = &mut |key: &[u8], _: &[u8], merge: &Merge| entries.push((keys.store(key), merge.value()));
+        let take =
+            &mut |key: &[u8], _: &[u8], keep: &dyn Fn() -> Bytes| entries.push((keys.store(key), keep()));
         let (next, _) = self.visit(storage, cache, take)?;
         Ok(ScanPage { entries, next })
     }
@@ -249,7 +247,7 @@ impl Scan {
         cache: &dyn CacheShards,
     ) -> Result<RangePage, Error> {
         let mut page = PageWriter::new(self.range.limit as usize);
-        let take = &mut |key: &[u8], value: &[u8], merge: &Merge| page.push(key, value, || merge.value());
+        let take = &mut |key: &[u8], value: &[u8], keep: &dyn Fn() -> Bytes| page.push(key, value, keep);
         let (next, looked_at) = self.visit(storage, Cache::Shared(cache), take)?;
         let (count, mut read) = (page.count() as u64, self.range.clone());
         let end = end_of(&mut read, self.is_partial, next);
@@ -257,13 +255,13 @@ impl Scan {
         Ok(RangePage { records: page.finish(), end, wasteful: is_wasteful.then_some((read.from, read.to)) })
     }
 
-    /// Calls `take` with the key and the value of each record of the page. Returns the first key that it has
-    /// not looked at, and how many records of all sources it has.
+    /// Calls `take` with the key and the value of each record of the page, and a way to keep the value. Returns
+    /// the first key that it has not looked at, and how many records of all sources it has.
     fn visit(
         &self,
         storage: &dyn Storage,
         cache: Cache<'_>,
-        take: &mut Take<'_>,
+        take: &mut impl FnMut(&[u8], &[u8], &dyn Fn() -> Bytes),
     ) -> Result<(Option<Bytes>, u64), Error> {
         let range = &self.range;
         if range.from >= range.to {
@@ -293,8 +291,18 @@ impl Scan {
                 merge.load(&mut loader)?;
                 let (key, value) = (merge.key().unwrap_or_default(), merge.value_slice());
                 (count, bytes) = (count + 1, bytes + (key.len() + value.len()) as u64);
-                take(key, value, &merge);
+                take(key, value, &|| merge.value());
             }
+            let mut looked_at = merge.looked_at;
+            merge.walk_block(self.copied_end.as_ref().unwrap_or(&range.to), &mut |key, kind, value, keep| {
+                looked_at += 1;
+                let has_room = !range.is_full(count, bytes) && looked_at < looked_at_max;
+                if has_room && kind != Kind::Deleted {
+                    (count, bytes) = (count + 1, bytes + (key.len() + value.len()) as u64);
+                    take(key, value, keep);
+                }
+                has_room
+            });
             merge.next(&mut loader)?;
         }
         // The sources that go on may be at their end while a copied memtable is not.

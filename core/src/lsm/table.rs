@@ -19,7 +19,7 @@ mod cursor;
 mod index;
 mod writer;
 
-pub(super) use cursor::TableCursor;
+pub(super) use cursor::{TableCursor, Walk};
 pub(super) use writer::TableWriter;
 
 use super::{

@@ -3,12 +3,17 @@
 use super::{Handle, Loader, Table, data_entry};
 use crate::lsm::{
     Error,
-    block::Block,
-    entry::{Kind, LARGE_BYTES},
+    block::{Block, BlockEntry},
+    entry::{Kind, LARGE_BYTES, compare},
 };
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
 use core::ops::Range;
+
+/// Gets the key, the kind and the value of a record, and a way to keep the value. Returns whether it accepts it.
+pub(in crate::lsm) trait Walk: FnMut(&[u8], Kind, &[u8], &dyn Fn() -> Bytes) -> bool {}
+
+impl<F: FnMut(&[u8], Kind, &[u8], &dyn Fn() -> Bytes) -> bool> Walk for F {}
 
 /// Walks the records of one table, both ways.
 #[derive(Debug, Clone)]
@@ -150,6 +155,29 @@ impl TableCursor {
         key.extend_from_slice(entry.suffix);
         self.current = (entry.kind, entry.value);
     }
+
+    /// Moves on through the records of this block before `end`, for as long as `take` accepts them. `key` has
+    /// the current key, before and afterwards. Returns how many were accepted.
+    pub(in crate::lsm) fn walk_block(&mut self, key: &mut Vec<u8>, end: &[u8], take: &mut impl Walk) -> u64 {
+        let (data, first) = (&self.data, self.data_at);
+        // `end` is not before the current key, so without the prefix it lies behind the block.
+        let (prefix_len, end_suffix) = (data.prefix().len(), end.strip_prefix(data.prefix()));
+        for at in first + 1..data.count() {
+            let BlockEntry { suffix, kind, value } = data.entry(at);
+            if end_suffix.is_some_and(|end| compare(suffix, end).is_ge()) {
+                break;
+            }
+            key.truncate(prefix_len);
+            key.extend_from_slice(suffix);
+            if !take(key, kind, data.slice(value.clone()), &|| data.value(value.clone())) {
+                break;
+            }
+            self.data_at = at;
+        }
+        self.read_key(key);
+        (self.data_at - first) as u64
+    }
+
     /// Reads the current value if it was left out.
     pub(in crate::lsm) fn load(&mut self, loader: &mut Loader<'_>) -> Result<(), Error> {
         if let Some(handle) = self.large.take() {

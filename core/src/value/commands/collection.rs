@@ -377,7 +377,7 @@ pub(super) struct Walk {
 
 impl Walk {
     /// Lends the next key with its element.
-    #[inline]
+    #[inline(always)] // A range calls it for each element.
     pub fn lend(&mut self, draft: &mut Draft<'_>) -> Done<Option<(&[u8], &[u8])>> {
         Ok(self.advance(draft)?.and_then(|index| self.page.get(index)))
     }

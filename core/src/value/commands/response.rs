@@ -15,6 +15,10 @@ use bytes::Bytes;
 pub(super) const ITEM_WEIGHT: usize = 6;
 /// An answer that passes its limit asks for this many times the room.
 const GROWTH: u32 = 4;
+const BULK_TAG: u8 = 4;
+/// An aggregate begins with room for at most so many parts, of this size each.
+const RESERVED_COUNT_MAX: u64 = 512;
+const RESERVED_BYTES_EACH: usize = 16;
 
 /// One part of an answer. An aggregate is followed by its parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -180,19 +184,19 @@ impl<'a> Item<'a> {
                 w.bytes(text);
             }
             Item::Bulk(bytes) | Item::Error(bytes) => {
-                w.u8(if matches!(self, Item::Bulk(_)) { 4 } else { 7 });
+                w.u8(if matches!(self, Item::Bulk(_)) { BULK_TAG } else { 7 });
                 w.bytes(bytes);
             }
         }
     }
-    #[inline]
+    #[inline(always)] // The caller's `match` then joins this one.
     fn decode(r: &mut Reader<'a>) -> Result<Item<'a>, DecodeError> {
         Ok(match r.u8()? {
             0 => Item::Null,
             1 => Item::NullArray,
             2 => Item::Ok,
             3 => Item::Integer(r.u64()? as i64),
-            4 => Item::Bulk(r.bytes()?),
+            BULK_TAG => Item::Bulk(r.bytes()?),
             5 => Item::Double(r.u64()?),
             6 => Item::DoubleText(r.u64()?),
             7 => Item::Error(r.bytes()?),
@@ -231,11 +235,7 @@ impl Builder {
             Item::Integer(number) if before == 0 => self.whole = Some(Response::Integer(number)),
             Item::Null if before == 0 => self.whole = Some(Response::Null),
             Item::Ok if before == 0 => self.whole = Some(Response::Ok),
-            Item::Bulk(bytes) => {
-                self.check(bytes.len())?;
-                self.bytes.reserve(bytes.len() + 8);
-                item.encode(&mut Writer(&mut self.bytes));
-            }
+            Item::Bulk(bytes) => return self.bulk(bytes),
             _ => item.encode(&mut Writer(&mut self.bytes)),
         }
         self.weight += self.bytes.len() - before + ITEM_WEIGHT;
@@ -263,7 +263,14 @@ impl Builder {
     }
     #[inline]
     pub fn bulk(&mut self, bytes: &[u8]) -> Done {
-        self.push(Item::Bulk(bytes))
+        self.check(bytes.len())?;
+        let before = self.bytes.len();
+        self.bytes.reserve(bytes.len() + 8);
+        let mut w = Writer(&mut self.bytes);
+        w.u8(BULK_TAG);
+        w.bytes(bytes);
+        self.weight += self.bytes.len() - before + ITEM_WEIGHT;
+        self.check(0)
     }
     /// The answer is a whole string, or nothing.
     #[inline]
@@ -281,6 +288,7 @@ impl Builder {
     /// Begins an aggregate of so many parts. Stops at once if those cannot fit.
     pub fn begin(&mut self, aggregate: fn(u32) -> Item<'static>, count: u64) -> Done {
         self.check(usize::try_from(count).unwrap_or(usize::MAX).saturating_mul(ITEM_WEIGHT))?;
+        self.bytes.reserve(count.min(RESERVED_COUNT_MAX) as usize * RESERVED_BYTES_EACH);
         self.push(aggregate(count as u32))
     }
     /// Begins an aggregate whose size is not known yet. Returns its place, for [`Builder::close`].
