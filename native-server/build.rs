@@ -1,12 +1,16 @@
-//! Builds PUC Lua 5.1 from the crate `lua-src`, with one change: as in Redis, the hash of a string covers all its bytes.
-//!
-//! Stock Lua hashes at most 32 of them. Jobs that differ only in a number then collide, and a script that reads many takes quadratic time.
+//! Builds PUC Lua 5.1 from the crate `lua-src`, with two changes to its table of strings.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-const STOCK: &str = "size_t step = (l>>5)+1;";
-const PATCHED: &str = "size_t step = 1;";
+/// Texts of `lstring.c`, each with what replaces it.
+const PATCHES: [(&str, &str); 2] = [
+    // As in Redis, a hash covers all bytes. With at most 32 of them, jobs that differ only in a number
+    // collide, and a script that reads many takes quadratic time.
+    ("size_t step = (l>>5)+1;", "size_t step = 1;"),
+    // Keys tend to have one length, so their hashes tell them apart sooner.
+    ("if (ts->tsv.len == l &&", "if (ts->tsv.hash == h && ts->tsv.len == l &&"),
+];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=build.rs");
@@ -17,13 +21,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let at = objects.iter().position(|object| object.to_string_lossy().ends_with("lstring.o"));
     let source =
         source_of(&objects.remove(at.ok_or("cannot patch Lua: lua-src has compiled no lstring.c")?))?;
-    let text = fs::read_to_string(&source)?;
-    if text.matches(STOCK).count() != 1 {
-        return Err(
-            format!("cannot patch Lua's string hash: {} must have `{STOCK}` once", source.display()).into()
-        );
+    let mut text = fs::read_to_string(&source)?;
+    for (stock, patched) in PATCHES {
+        if text.matches(stock).count() != 1 {
+            return Err(format!("cannot patch Lua: {} must have `{stock}` once", source.display()).into());
+        }
+        text = text.replace(stock, patched);
     }
-    fs::write(out.join("lstring.c"), text.replace(STOCK, PATCHED))?;
+    fs::write(out.join("lstring.c"), text)?;
 
     cc::Build::new()
         .file(out.join("lstring.c"))
