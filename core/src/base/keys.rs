@@ -15,6 +15,17 @@ pub(crate) fn compare(mut one: &[u8], mut two: &[u8]) -> Ordering {
     one.iter().cmp(two)
 }
 
+/// The first eight bytes of a key as a number that orders as the key does, but for ties.
+#[inline]
+pub(crate) fn key_prefix(key: &[u8]) -> u64 {
+    if let Some(first) = key.first_chunk::<8>() {
+        return u64::from_be_bytes(*first);
+    }
+    let mut prefix = [0; 8];
+    prefix[..key.len()].copy_from_slice(key);
+    u64::from_be_bytes(prefix)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -35,7 +35,7 @@ pub use hash::{checksum, checksum_seeded, hash_key, hash_tag, hash128, hash128_s
 pub use hex::{from_hex, to_hex};
 pub use ids::{Epoch, KeyspaceId, MemberId, Members, PartitionId, ShardIndex, Slot};
 pub use kept::{KEPT_SLOT_COUNT, Kept};
-pub(crate) use keys::compare;
+pub(crate) use keys::{compare, key_prefix};
 pub use map::{VecMap, VecSet};
 pub use order::Order;
 pub use page::{PageWriter, RecordPage};

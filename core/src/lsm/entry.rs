@@ -1,6 +1,6 @@
 //! Kinds of records, and the prefix and hashes by which their keys are found. All parts of the engine share them.
 
-pub(super) use crate::base::compare;
+pub(super) use crate::base::{compare, key_prefix};
 
 /// Values from this size on are large: they are copied as rarely as possible, have a block of their own in a table, and empty
 /// buffers do not keep room for them. Small in tests, so that they come by.
@@ -27,17 +27,6 @@ impl Kind {
             _ => None,
         }
     }
-}
-
-/// The first eight bytes of a key as a number that orders as the key does, but for ties.
-#[inline]
-pub(super) fn key_prefix(key: &[u8]) -> u64 {
-    if let Some(first) = key.first_chunk::<8>() {
-        return u64::from_be_bytes(*first);
-    }
-    let mut prefix = [0; 8];
-    prefix[..key.len()].copy_from_slice(key);
-    u64::from_be_bytes(prefix)
 }
 
 /// So many records are loaded ahead at once: more might be gone from the processor's caches before they are used.

@@ -9,7 +9,7 @@
 //! Only the value is of use: the remembered requests are skipped, and none is written. On disk: never change.
 
 use super::{Held, Kind, Version};
-use crate::base::{DecodeError, Reader, Writer};
+use crate::base::{DecodeError, Reader, Writer, varint_len};
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -83,6 +83,15 @@ impl Held {
         w.varint(u64::from(self.version.index));
         w.bytes(&self.bytes);
     }
+
+    /// How many bytes that appends.
+    #[inline]
+    pub(super) fn encoded_bytes(&self) -> usize {
+        let version_bytes = 16 + varint_len(self.version.index.into());
+        let value_bytes = varint_len(self.bytes.len() as u64) + self.bytes.len();
+        1 + self.ends_ms.map_or(0, varint_len) + version_bytes + value_bytes
+    }
+
     /// Reads what [`Held::encode`] wrote.
     pub(super) fn decode(r: &mut Reader<'_>) -> Result<Held, DecodeError> {
         let flags = r.u8()?;

@@ -15,8 +15,8 @@ pub(super) use notes::Written;
 pub use sweep::Sweeping;
 
 use super::layout::{
-    FieldEnds, Held, Indexed, Kind, Totals, Version, element_record, end_record, gone_at_ms, hash_of,
-    key_record,
+    FieldEnds, Held, Indexed, KEY_HEAD_BYTES, Kind, Totals, Version, element_record, end_record, gone_at_ms,
+    hash_of, key_record, key_record_for_lookup,
 };
 use super::{ANSWER_BYTES_MAX, Budget, Expiry, Gaps, Meter, Position, STEP_BYTES_MAX, Span, WriteSet};
 use crate::base::{BTreeMap, KeyspaceId, PageWriter, PartitionId, Random, RecordPage, Sabotage};
@@ -172,8 +172,8 @@ struct Stored {
 }
 
 impl Stored {
-    fn of(record_key: &[u8], record: &[u8], held: &Held) -> (Stored, Option<Elements>) {
-        let (bytes, shape) = ((record_key.len() + record.len()) as u64, held.shape());
+    fn of(key: &[u8], record: &[u8], held: &Held) -> (Stored, Option<Elements>) {
+        let (bytes, shape) = ((KEY_HEAD_BYTES + key.len() + record.len()) as u64, held.shape());
         let elements = shape.and_then(|shape| shape.elements());
         let (element_count, element_bytes) =
             elements.map_or((0, 0), |elements| (elements.count, elements.bytes));
@@ -197,7 +197,6 @@ impl Stored {
 pub(super) struct Entry<'k> {
     pub key: &'k [u8],
     hash: u32,
-    record_key: Bytes,
     stored: Option<Stored>,
     /// They are removed unless the key's next value has them too.
     elements: Option<Elements>,
@@ -206,18 +205,17 @@ pub(super) struct Entry<'k> {
     /// Its value, unless that has expired.
     pub live: Option<Held>,
     /// Its value if that has expired, and stays because the clock may be wrong.
-    pub hidden: Option<Held>,
+    pub hidden: Option<Box<Held>>,
     /// As it is stored; empty if there is none.
     pub record: Bytes,
 }
 
 impl<'k> Entry<'k> {
     #[inline]
-    fn unstored(key: &'k [u8], hash: u32, record_key: Bytes, live: Option<Held>) -> Entry<'k> {
+    fn unstored(key: &'k [u8], hash: u32, live: Option<Held>) -> Entry<'k> {
         Entry {
             key,
             hash,
-            record_key,
             stored: None,
             elements: None,
             has_span: false,
@@ -312,7 +310,7 @@ impl<'a> Draft<'a> {
             records,
             only_key: None,
             earlier: Vec::new(),
-            latest: WriteSet { totals, ..WriteSet::default() },
+            latest: WriteSet::over(totals),
             time,
             has_hidden: false,
             stop: None,
@@ -370,7 +368,7 @@ impl<'a> Draft<'a> {
     }
     /// Later changes can be taken back.
     pub fn begin(&mut self) {
-        let next = WriteSet { totals: self.latest.totals, ..WriteSet::default() };
+        let next = WriteSet::over(self.latest.totals);
         self.earlier.push(core::mem::replace(&mut self.latest, next));
     }
     /// Ends the last [`Draft::begin`], and keeps the changes since then or takes them back.
@@ -409,34 +407,48 @@ impl<'a> Draft<'a> {
         self.stop.take()
     }
     /// Looks a key up.
+    #[inline]
     pub(super) fn find<'k>(&mut self, key: &'k [u8]) -> Result<Entry<'k>, Stop> {
-        let entry = self.find_to_replace(key)?;
+        let mut found = self.find_to_replace(key);
         if self.time.agreed_ms.is_none()
-            && entry.live.as_ref().is_some_and(|held| !held.lives_at(self.time.own_ms))
+            && let Ok(Entry { live: Some(held), .. }) = &found
+            && !held.lives_at(self.time.own_ms)
         {
-            return Err(if self.only_reads { Stop::NeedsStep } else { Stop::NoTime });
+            found = Err(if self.only_reads { Stop::NeedsStep } else { Stop::NoTime });
         }
-        Ok(entry)
+        found
     }
     /// The same for a write that is the same whether the key has expired or not. It needs no agreed time.
+    #[inline]
     pub(super) fn find_to_replace<'k>(&mut self, key: &'k [u8]) -> Result<Entry<'k>, Stop> {
-        let mut entry = self.entry(key)?;
-        let ends_ms = entry.stored.and_then(|stored| gone_at_ms(stored.ends_ms, stored.field_ends));
-        if let Some(ends_ms) = ends_ms.filter(|end| self.time.agreed_ms.is_some_and(|now| *end <= now)) {
-            if self.only_reads {
-                return Err(Stop::NeedsStep);
-            }
-            let held = entry.live.take();
-            let is_by_fields = held.as_ref().is_some_and(|held| held.ends_ms != Some(ends_ms));
-            if is_by_fields && ends_ms <= self.time.removes_through_ms {
-                self.expire_fields(entry, None, ends_ms)?;
-                return self.entry(key);
-            }
-            if let Some(stored) = entry.stored.take_if(|_| ends_ms <= self.time.removes_through_ms) {
-                self.remove_expired((ends_ms, entry.hash), key, stored, entry.elements.take())?;
-            } else {
-                (entry.hidden, self.has_hidden) = (held, true);
-            }
+        // The result is large. It is changed in place, and so is not copied.
+        let mut found = self.entry(key);
+        if let Ok(Entry { stored: Some(stored), .. }) = &found
+            && let Some(ends_ms) = gone_at_ms(stored.ends_ms, stored.field_ends)
+            && self.time.agreed_ms.is_some_and(|now_ms| ends_ms <= now_ms)
+        {
+            found = found.and_then(|entry| self.expire(entry, ends_ms));
+        }
+        found
+    }
+
+    /// Removes or hides a key that has expired.
+    #[cold]
+    fn expire<'k>(&mut self, mut entry: Entry<'k>, ends_ms: u64) -> Result<Entry<'k>, Stop> {
+        let key = entry.key;
+        if self.only_reads {
+            return Err(Stop::NeedsStep);
+        }
+        let held = entry.live.take();
+        let is_by_fields = held.as_ref().is_some_and(|held| held.ends_ms != Some(ends_ms));
+        if is_by_fields && ends_ms <= self.time.removes_through_ms {
+            self.expire_fields(entry, None, ends_ms)?;
+            return self.entry(key);
+        }
+        if let Some(stored) = entry.stored.take_if(|_| ends_ms <= self.time.removes_through_ms) {
+            self.remove_expired((ends_ms, entry.hash), key, stored, entry.elements.take())?;
+        } else {
+            (entry.hidden, self.has_hidden) = (held.map(Box::new), true);
         }
         Ok(entry)
     }
@@ -467,19 +479,17 @@ impl<'a> Draft<'a> {
     fn entry<'k>(&mut self, key: &'k [u8]) -> Result<Entry<'k>, Stop> {
         if let Some(only) = &self.only_key {
             let (_, held) = only.as_ref().filter(|(own, _)| *own == key).ok_or(Stop::Unreadable)?;
-            return Ok(Entry::unstored(key, 0, Bytes::new(), held.clone()));
+            return Ok(Entry::unstored(key, 0, held.clone()));
         }
         let hash = hash_of(key);
-        let record_key = key_record(hash, key);
-        let Some(record) = self.record(&record_key)? else {
-            return Ok(Entry::unstored(key, hash, record_key, None));
+        let Some(record) = self.record(&key_record_for_lookup(hash, key))? else {
+            return Ok(Entry::unstored(key, hash, None));
         };
         let held = Held::of_record(&record).map_err(|_| Stop::Unreadable)?;
-        let (stored, elements) = Stored::of(&record_key, &record, &held);
+        let (stored, elements) = Stored::of(key, &record, &held);
         Ok(Entry {
             key,
             hash,
-            record_key,
             stored: Some(stored),
             elements,
             has_span: false,
@@ -524,16 +534,16 @@ impl<'a> Draft<'a> {
     pub fn insert(&mut self, key: &[u8], held: Held) {
         let (hash, totals) = (hash_of(key), &mut self.latest.totals);
         totals.last_id = totals.last_id.max(held.shape().map_or(0, |shape| shape.id));
-        let entry = Entry::unstored(key, hash, key_record(hash, key), None);
+        let entry = Entry::unstored(key, hash, None);
         let _ = self.store(entry, Some(held)); // Only the removal of elements can fail.
     }
     fn store(&mut self, entry: Entry<'_>, next: Option<Held>) -> Result<(), Stop> {
-        let Entry { key, hash, record_key, stored, elements, has_span, live, hidden, .. } = entry;
+        let Entry { key, hash, stored, elements, has_span, ref live, ref hidden, .. } = entry;
         let record = next.as_ref().map(Held::to_record);
         let (new, kept) = next
             .as_ref()
             .zip(record.as_ref())
-            .map(|(held, record)| Stored::of(&record_key, record, held))
+            .map(|(held, record)| Stored::of(key, record, held))
             .unwrap_or_default();
         if let Some(elements) = elements.filter(|old| kept.is_none_or(|kept| kept.id != old.id)) {
             self.drop_elements(elements)?;
@@ -570,12 +580,12 @@ impl<'a> Draft<'a> {
             set.totals.add(new.bytes, new.element_count, new.ends_ms.map(|end| (end, hash)));
             set.adds |= *kind == Kind::String
                 && (value.len() > REWRITTEN_BYTES_MAX
-                    || live.or(hidden).is_none_or(|old| old.bytes != value));
+                    || live.as_ref().or(hidden.as_deref()).is_none_or(|old| old.bytes != value));
         }
         // Those of a spread collection were counted as its elements went.
         set.freed_bytes += if old.element_count == 0 { old.bytes.saturating_sub(new.bytes) } else { 0 };
         if stored.is_some() || record.is_some() {
-            set.insert(record_key, record);
+            set.insert(key_record(hash, key), record);
         }
         Ok(())
     }

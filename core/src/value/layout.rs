@@ -278,25 +278,38 @@ pub fn hash_of(key: &[u8]) -> u32 {
     (hash_key(key) >> 32) as u32
 }
 
+/// The length of [`key_head`].
+pub(super) const KEY_HEAD_BYTES: usize = 5;
+
 /// The record key of a key. With an empty key, it is the first place of a hash.
 #[inline]
 pub fn key_record(hash: u32, key: &[u8]) -> Bytes {
-    let mut bytes = Vec::with_capacity(5 + key.len());
+    let mut bytes = Vec::with_capacity(KEY_HEAD_BYTES + key.len());
     bytes.extend_from_slice(&key_head(hash));
     bytes.extend_from_slice(key);
     Bytes::from(bytes)
 }
 
+/// The same for a lookup, which needs no allocation.
+#[inline]
+pub(super) fn key_record_for_lookup(hash: u32, key: &[u8]) -> SmallVec<[u8; 64]> {
+    let mut bytes = [0; 64];
+    bytes[..KEY_HEAD_BYTES].copy_from_slice(&key_head(hash));
+    let mut bytes = SmallVec::from_buf_and_len(bytes, KEY_HEAD_BYTES);
+    bytes.extend_from_slice(key);
+    bytes
+}
+
 /// What such a record key has in front of the key.
 #[inline]
-pub fn key_head(hash: u32) -> [u8; 5] {
+pub fn key_head(hash: u32) -> [u8; KEY_HEAD_BYTES] {
     let [a, b, c, d] = hash.to_be_bytes();
     [KEYS, a, b, c, d]
 }
 
 /// The hash and the key, if it is the record key of a key.
 pub fn key_in(record_key: &[u8]) -> Option<(u32, &[u8])> {
-    let ([KEYS, hash @ ..], key) = record_key.split_first_chunk::<5>()? else { return None };
+    let ([KEYS, hash @ ..], key) = record_key.split_first_chunk::<KEY_HEAD_BYTES>()? else { return None };
     Some((u32::from_be_bytes(*hash), key))
 }
 
@@ -371,10 +384,12 @@ impl Held {
     }
     /// The record of a key that holds it.
     pub fn to_record(&self) -> Bytes {
-        let mut bytes = Vec::with_capacity(40 + self.bytes.len());
+        // `Bytes` needs a second allocation for a vector with room to spare.
+        let mut bytes = Vec::with_capacity(1 + self.encoded_bytes());
         let mut w = Writer(&mut bytes);
         w.u8(KEY_MARK);
         self.encode(&mut w);
+        debug_assert_eq!(bytes.len(), 1 + self.encoded_bytes());
         Bytes::from(bytes)
     }
     /// Reads what [`Held::to_record`] wrote, from bytes that may be anything. The value is a slice of them.

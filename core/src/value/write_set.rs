@@ -1,9 +1,11 @@
 //! The changes of records that commands have made: what becomes a step.
 
 use super::{Span, Totals};
-use crate::base::{BTreeMap, Filter, PageWriter, RecordPage, checksum};
+use crate::base::{BTreeMap, Filter, PageWriter, RecordPage, checksum, compare, key_prefix};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
+use core::borrow::Borrow;
+use core::cmp::Ordering;
 use core::ops::Bound::{Excluded, Included};
 
 /// What a change takes in a step beside its key and its value, at most.
@@ -12,13 +14,41 @@ pub(super) const CHANGE_BYTES: u64 = 8;
 const FILTERED_COUNT_MIN: usize = 32;
 const FILTER_BITS_PER_KEY: u32 = 10;
 
+/// A record key that orders as its bytes do. Most comparisons need only its prefix, and follow no pointer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct ChangedKey {
+    prefix: u64,
+    bytes: Bytes,
+}
+
+impl Ord for ChangedKey {
+    #[inline]
+    fn cmp(&self, other: &ChangedKey) -> Ordering {
+        self.prefix.cmp(&other.prefix).then_with(|| compare(&self.bytes, &other.bytes))
+    }
+}
+
+impl PartialOrd for ChangedKey {
+    #[inline]
+    fn partial_cmp(&self, other: &ChangedKey) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Borrow<[u8]> for ChangedKey {
+    #[inline]
+    fn borrow(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
 /// Changes of records.
 #[derive(Debug, Clone, Default)]
 pub struct WriteSet {
     /// Spans whose records are deleted before `changes` are made. They are in order, and do not overlap.
     pub removed: Vec<Span>,
     /// By record key; `None` deletes.
-    pub changes: BTreeMap<Bytes, Option<Bytes>>,
+    changes: BTreeMap<ChangedKey, Option<Bytes>>,
     /// Encoded [`Change`](super::Change)s that the records do not show.
     pub notes: Vec<u8>,
     /// As they are with the changes.
@@ -34,19 +64,25 @@ pub struct WriteSet {
     /// The earliest end of a key that is timed from now on.
     pub timed_end_ms: Option<u64>,
     /// Has all keys of `changes`.
-    pub(super) filter: Option<Box<KeyFilter>>,
+    filter: Option<Box<KeyFilter>>,
 }
 
 /// A Bloom filter of record keys.
 #[derive(Debug, Clone)]
-pub(super) struct KeyFilter {
+struct KeyFilter {
     bits: Filter,
     /// With so many changes it is built again, larger.
     capacity: usize,
 }
 
 impl WriteSet {
-    pub(super) fn insert(&mut self, record_key: Bytes, record: Option<Bytes>) {
+    /// One without changes, of records that have these totals.
+    #[inline]
+    pub fn over(totals: Totals) -> WriteSet {
+        WriteSet { totals, ..WriteSet::default() }
+    }
+
+    pub(crate) fn insert(&mut self, record_key: Bytes, record: Option<Bytes>) {
         let size = |record: &Option<Bytes>| record.as_ref().map_or(0, |bytes| bytes.len() as u64);
         let (key_bytes, record_bytes) = (CHANGE_BYTES + record_key.len() as u64, size(&record));
         self.bytes += record_bytes;
@@ -56,7 +92,7 @@ impl WriteSet {
         if let Some(filter) = &mut self.filter {
             filter.bits.insert(checksum(&record_key));
         }
-        match self.changes.insert(record_key, record) {
+        match self.changes.insert(ChangedKey { prefix: key_prefix(&record_key), bytes: record_key }, record) {
             Some(replaced) => self.bytes -= size(&replaced),
             None => self.bytes += key_bytes,
         }
@@ -65,13 +101,13 @@ impl WriteSet {
     fn build_filter(&mut self) {
         let capacity = 4 * self.changes.len();
         let mut bits = Filter::with_capacity(capacity, FILTER_BITS_PER_KEY);
-        self.changes.keys().for_each(|record_key| bits.insert(checksum(record_key)));
+        self.changes.keys().for_each(|key| bits.insert(checksum(&key.bytes)));
         self.filter = Some(Box::new(KeyFilter { bits, capacity }));
     }
     pub(super) fn remove(&mut self, span: Span) {
         let covered: Vec<Bytes> = self.within(&span).map(|(record_key, _)| record_key.clone()).collect();
         for record_key in covered {
-            let record = self.changes.remove(&record_key).flatten().unwrap_or_default();
+            let record = self.changes.remove(&record_key[..]).flatten().unwrap_or_default();
             self.bytes -= CHANGE_BYTES + (record_key.len() + record.len()) as u64;
         }
         self.bytes += CHANGE_BYTES + (span.from.len() + span.to.len()) as u64;
@@ -103,7 +139,13 @@ impl WriteSet {
     }
     /// Its changes of single records in a span that is not reversed.
     fn within(&self, span: &Span) -> impl DoubleEndedIterator<Item = (&Bytes, &Option<Bytes>)> + use<'_> {
-        self.changes.range::<[u8], _>((Included(&span.from[..]), Excluded(&span.to[..])))
+        let changes = self.changes.range::<[u8], _>((Included(&span.from[..]), Excluded(&span.to[..])));
+        changes.map(|(key, record)| (&key.bytes, record))
+    }
+
+    /// Whether it changes this single record.
+    pub(super) fn has_change(&self, record_key: &[u8]) -> bool {
+        self.changes.contains_key(record_key)
     }
 
     /// Whether it changes no record.
@@ -151,8 +193,8 @@ impl WriteSet {
 
     /// Its changes of single records.
     #[inline]
-    pub fn records(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
-        self.changes.iter().map(|(record_key, record)| (&record_key[..], record.as_deref()))
+    pub fn records(&self) -> impl ExactSizeIterator<Item = (&[u8], Option<&[u8]>)> {
+        self.changes.iter().map(|(key, record)| (&key.bytes[..], record.as_deref()))
     }
     pub(super) fn append(&mut self, later: WriteSet) {
         if self.bytes == 0 {
@@ -160,7 +202,7 @@ impl WriteSet {
             self.filter = later.filter;
         } else {
             later.removed.into_iter().for_each(|span| self.remove(span));
-            later.changes.into_iter().for_each(|(record_key, record)| self.insert(record_key, record));
+            later.changes.into_iter().for_each(|(key, record)| self.insert(key.bytes, record));
             self.bytes += later.notes.len() as u64;
         }
         self.notes.extend(later.notes);

@@ -150,7 +150,7 @@ fn list_records() -> Vec<(Bytes, Bytes)> {
         Call::of(".load", &words).run(&mut draft).unwrap();
     }
     let set = draft.finish();
-    set.changes.iter().filter_map(|(key, record)| Some((key.clone(), record.clone()?))).collect()
+    set.records().filter_map(|(key, record)| Some((key.to_vec().into(), record?.to_vec().into()))).collect()
 }
 
 fn entries_of(records: &[(Bytes, Bytes)], now_ms: u64) -> Result<Vec<Entry>, DecodeError> {

@@ -89,10 +89,10 @@ impl<S: Storage> Loader<S> {
         let mut draft = Draft::new(records, *totals, Time::UNKNOWN);
         draft.insert(key, held);
         let set = draft.finish();
-        for (record_key, record) in set.changes.iter() {
+        for (record_key, record) in set.records() {
             let mut engine_key = Vec::new();
             push_record_key(&mut engine_key, id, 0, record_key);
-            self.batch.put(&engine_key, record.as_deref().unwrap_or_default(), false);
+            self.batch.put(&engine_key, record.unwrap_or_default(), false);
         }
         *totals = set.totals;
     }

@@ -153,17 +153,17 @@ impl Step {
             w.bytes(&set.notes);
         }
         let (notes_bytes, changes_at) = (set.notes.len(), w.0.len());
-        for (record_key, record) in set.changes.iter() {
+        for (record_key, record) in set.records() {
             w.bytes(record_key);
-            w.varint(record.as_ref().map_or(0, |record| 1 + record.len() as u64));
-            w.raw(record.as_deref().unwrap_or_default());
+            w.varint(record.map_or(0, |record| 1 + record.len() as u64));
+            w.raw(record.unwrap_or_default());
         }
         Step(Arc::new(Encoded {
             parts,
             bytes: bytes.into(),
             notes_bytes,
             changes_at,
-            change_count: set.changes.len(),
+            change_count: set.records().len(),
         }))
     }
     /// Reads a step from bytes that may be anything.

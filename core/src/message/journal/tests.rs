@@ -43,8 +43,8 @@ fn samples() -> Vec<DataMessage> {
         ..Summary::default()
     };
     let mut set = WriteSet::default();
-    set.changes.insert(text("\x01hasha"), Some(text("record")));
-    set.changes.insert(text("\x01hashb"), None);
+    set.insert(text("\x01hasha"), Some(text("record")));
+    set.insert(text("\x01hashb"), None);
     let answers = vec![(actor, stamp, text("answers"))];
     let removed = vec![Span::new(b"\x02a", b"\x02b")];
     let step = Step::new(

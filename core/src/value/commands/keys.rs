@@ -126,7 +126,7 @@ pub(super) fn change_end(
 ) -> Done<bool> {
     let is_shortened = |held: &Held| ExpireWhen::Earlier.allows(held.ends_ms, expiry.at_ms(held.ends_ms));
     let (is_live, held) =
-        (entry.live.is_some(), entry.live.clone().or(entry.hidden.clone().filter(is_shortened)));
+        (entry.live.is_some(), entry.live.clone().or(entry.hidden.as_deref().cloned().filter(is_shortened)));
     let Some(held) = held.filter(|held| when.allows(held.ends_ms, expiry.at_ms(held.ends_ms))) else {
         return Ok(false);
     };

@@ -143,18 +143,21 @@ impl<'a> Setting<'a> {
         (self.when == When::Always && !self.returns_old)
             .then(|| Available::Put(value, self.lifetime.at(now_ms), None))
     }
-    /// Gives the key in one argument the value in another. Returns whether the condition was met, and what the key held.
+    /// Gives the key in one argument the value in another. Returns whether the condition was met, and what the
+    /// key held. That is left empty unless the answer needs it.
     #[inline]
-    pub fn store(self, run: &mut Run<'_, '_>, key_at: usize, value_at: usize) -> Done<(bool, Option<Held>)> {
+    pub fn store(self, run: &mut Run<'_, '_>, key_at: usize, value_at: usize) -> Done<(bool, Option<Bytes>)> {
         let (expiry, key) = (self.lifetime.in_step(run.draft)?, run.args.get(key_at));
         let entry = match self.when {
             When::Always if !self.returns_old && expiry != Expiry::Keep => run.draft.find_to_replace(key)?,
             When::Always | When::Absent | When::Present if !self.returns_old => run.draft.find(key)?,
             _ => run.open_string(key_at)?,
         };
-        let (is_met, old) = (self.when.is_met(entry.live.as_ref()), entry.live.clone());
+        let is_met = self.when.is_met(entry.live.as_ref());
+        let old =
+            entry.live.as_ref().map(|old| if self.returns_old { old.bytes.clone() } else { Bytes::new() });
         if is_met {
-            let ends_ms = expiry.at_ms(old.as_ref().and_then(|old| old.ends_ms));
+            let ends_ms = expiry.at_ms(entry.live.as_ref().and_then(|old| old.ends_ms));
             run.draft
                 .write(entry.ending(expiry), Some((Kind::String, run.args.shared(value_at), ends_ms)))?;
         }
@@ -163,7 +166,7 @@ impl<'a> Setting<'a> {
     /// The same for the first two arguments, with the answer of `SET`.
     fn set(self, run: &mut Run<'_, '_>) -> Done {
         match self.store(run, 0, 1)? {
-            (_, old) if self.returns_old => run.out.value(old.map(|old| old.bytes)),
+            (_, old) if self.returns_old => run.out.value(old),
             (is_met, _) => run.out.push(if is_met { Item::Ok } else { Item::Null }),
         }
     }

@@ -80,19 +80,19 @@ impl Partition {
         self.version = draft.version;
         let set = draft.finish();
         let step =
-            Step { responses, read_count: records.1, written_count: set.removed.len() + set.changes.len() };
+            Step { responses, read_count: records.1, written_count: set.removed.len() + set.records().len() };
         self.apply(set);
         step
     }
-    fn apply(&mut self, WriteSet { removed, changes, totals, .. }: WriteSet) {
-        removed.iter().for_each(|span| self.records.retain(|record_key, _| !span.contains(record_key)));
-        for (record_key, record) in changes {
+    fn apply(&mut self, set: WriteSet) {
+        set.removed.iter().for_each(|span| self.records.retain(|record_key, _| !span.contains(record_key)));
+        for (record_key, record) in set.records() {
             match record {
-                Some(record) => self.records.insert(record_key, record),
-                None => self.records.remove(&record_key),
+                Some(record) => self.records.insert(record_key.to_vec().into(), record.to_vec().into()),
+                None => self.records.remove(record_key),
             };
         }
-        self.totals = totals;
+        self.totals = set.totals;
     }
     fn run(&mut self, line: &str) -> Step {
         let step = self.step(&[command_of(line)]);

@@ -108,7 +108,7 @@ impl Draft<'_> {
                 if spared == 0 && !reverse {
                     set.totals.first_end = end;
                 }
-                if set.changes.contains_key(&key_record(end.1, key)) {
+                if set.has_change(&key_record(end.1, key)) {
                     spared += 1;
                 } else if set.totals.bytes <= down_to || end.0 > through_ms || set.bytes > step_bytes_max {
                     return Ok(true);
@@ -153,10 +153,8 @@ impl Draft<'_> {
             // It moves behind the victim, which would else go again as soon as it is written again.
             self.eviction_hand = Some(hash.wrapping_add(1));
             match Held::of_record(&record) {
-                Ok(held @ Held { ends_ms: Some(end), .. })
-                    if !self.latest.changes.contains_key(&record_key) =>
-                {
-                    self.evict_key((end, hash), key, Stored::of(&record_key, &record, &held))?;
+                Ok(held @ Held { ends_ms: Some(end), .. }) if !self.latest.has_change(&record_key) => {
+                    self.evict_key((end, hash), key, Stored::of(key, &record, &held))?;
                     passed = 0;
                     if until.is_some_and(|until| self.budget.time() > until) {
                         return Ok(true);
@@ -210,8 +208,8 @@ impl Draft<'_> {
                 return Ok(());
             }
             if let Ok(mut held @ Held { ends_ms: None, .. }) = Held::of_record(&record) {
-                let (stored, elements) = Stored::of(&record_key, &record, &held);
-                let entry = Entry::unstored(key, hash, record_key.clone(), Some(held.clone()));
+                let (stored, elements) = Stored::of(key, &record, &held);
+                let entry = Entry::unstored(key, hash, Some(held.clone()));
                 let mut entry = Entry { stored: Some(stored), elements, ..entry };
                 if evicts {
                     self.store(entry, None)?;

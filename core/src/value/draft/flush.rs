@@ -86,9 +86,8 @@ impl Draft<'_> {
                 self.charge(RECORD_UNITS)?;
                 let (hash, key) = key_in(&record_key).ok_or(Stop::Unreadable)?;
                 let held = Held::of_record(&record).map_err(|_| Stop::Unreadable)?;
-                let (stored, elements) = Stored::of(&record_key, &record, &held);
-                // A slice would keep the values of its page in memory.
-                let entry = Entry::unstored(key, hash, record_key.to_vec().into(), None);
+                let (stored, elements) = Stored::of(key, &record, &held);
+                let entry = Entry::unstored(key, hash, None);
                 self.store(Entry { stored: Some(stored), elements, ..entry }, None)?;
                 match self.time.agreed_ms.is_none_or(|now_ms| held.lives_at(now_ms)) {
                     true => self.note_removal(b'g', "del", key),

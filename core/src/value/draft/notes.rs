@@ -74,7 +74,8 @@ impl Draft<'_> {
     }
     #[cold]
     pub(super) fn note_write(&mut self, entry: &Entry<'_>, next: Option<(Kind, Bytes, Option<u64>)>) {
-        self.note_author(&entry.record_key, self.notes.as_ref().map_or(0, |notes| notes.author));
+        let author = self.notes.as_ref().map_or(0, |notes| notes.author);
+        self.note_author(&key_record(entry.hash, entry.key), author);
         let new = next.map(|(kind, bytes, ends_ms)| Held { kind, bytes, ends_ms, version: self.version });
         if entry.hidden.is_some() {
             if new.as_ref().is_some_and(|held| !held.lives_at(self.now_ms())) {
@@ -116,9 +117,7 @@ impl Draft<'_> {
     pub(super) fn finish_notes(&mut self, notes: &Notes) {
         notes.reads.iter().for_each(|read| self.latest.notes.extend_from_slice(read));
         for (record_key, &author) in notes.authors.iter() {
-            if let Some((_, key)) =
-                key_in(record_key).filter(|_| self.latest.changes.contains_key(record_key))
-            {
+            if let Some((_, key)) = key_in(record_key).filter(|_| self.latest.has_change(record_key)) {
                 Change::Key { key, author }.encode(&mut Writer(&mut self.latest.notes));
             }
         }

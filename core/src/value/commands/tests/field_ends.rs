@@ -33,7 +33,7 @@ impl Partition {
         let done = work(&mut draft);
         self.version = draft.version;
         let set = draft.finish();
-        let written_count = set.removed.len() + set.changes.len();
+        let written_count = set.removed.len() + set.records().len();
         let step = Step { responses: Vec::new(), read_count: records.1, written_count };
         self.apply(set);
         (done, step)
