@@ -270,7 +270,7 @@ page-test-long: page $(SERVER) test-tools
 # ---- Measuring and publishing
 
 .PHONY: bench wasm-bench page-bench screenshots tarball npm-pack tarball-test npm npm-check publish dist dist-check kubernetes clean
-bench: build ## The optimized server against peers, into docs/bench.md; ALL=1 adds special loads and the storage engine
+bench: build ## The optimized server against peers, into docs/reference/benchmarks.md; ALL=1 adds special loads and the storage engine
 	$(NEED) cc valkey kvrocks queues $(if $(ALL),redis-server redis-cli etcd rocksdb)
 	tests/peers/bench.sh
 wasm-bench: build wasm ## Events a second in the optimized module against native, sizes, and a Store in an HTTP server

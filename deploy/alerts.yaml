@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Name the scrape job `kvorum`, and scrape at least every 30 seconds: see docs/deploy.md.
+# Alert rules for Prometheus. Name the scrape job `kvorum`, and scrape at least every 30 seconds: see docs/operate/monitor.md#alerts.
 # With several clusters, give the targets of each a label `cluster`.
 groups:
   - name: kvorum
@@ -22,7 +22,7 @@ groups:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
           description: Check that the node runs, that its certificate is valid, and the scraper's password.
 
-      # The rules on kvorum_problems follow the list that `kvorum status` prints: see docs/monitoring.md#problems.
+      # The rules on kvorum_problems follow the list that `kvorum status` prints: see docs/operate/monitor.md#problems.
       - alert: KvorumNoQuorum
         expr: kvorum_problems{code=~"no-quorum|majority-lost"} > 0
         for: 1m
@@ -131,7 +131,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The cluster has had no complete backup for 26 hours
-          description: Read the log of the backup job, or schedule one. See docs/backup.md.
+          description: Read the log of the backup job, or schedule one. See docs/operate/backup.md.
 
       - alert: KvorumSlowDisk
         expr: histogram_quantile(0.99, rate(kvorum_wal_fsync_duration_seconds_bucket[5m])) > 0.1

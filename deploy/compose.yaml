@@ -1,8 +1,8 @@
-# Three nodes with TLS and a password on one machine. docs/deploy.md says how to make the secrets.
+# Three nodes with TLS and a password on one machine. docs/operate/install.md says how to make the secrets.
 #
 #   docker compose up --wait
 #
-# With MODE=redis the first time, the cluster is one replicated Redis: docs/one-redis.md.
+# With MODE=redis the first time, the cluster is one replicated Redis: docs/start/one-redis.md.
 name: kvorum
 
 x-node: &node

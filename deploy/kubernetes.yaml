@@ -1,4 +1,4 @@
-# Three nodes with TLS and a password. docs/kubernetes.md says how to make the Secret.
+# Three nodes with TLS and a password. docs/operate/kubernetes.md says how to make the Secret.
 # Rendered from deploy/helm by "make kubernetes".
 ---
 apiVersion: policy/v1

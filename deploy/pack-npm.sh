@@ -26,5 +26,5 @@ pack binary "name=kvorum-server-linux-$arch" "description=The binary of kvorum-s
 
 cp -R native-server/npm "$work/launcher"
 cp LICENSE-MIT LICENSE-APACHE "$work/launcher"
-find docs -name '*.md' -exec cp --parents -t "$work/launcher" {} +
+cp -R docs "$work/launcher"
 pack launcher optionalDependencies.kvorum-server-linux-{x64,arm64}="$version"

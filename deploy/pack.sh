@@ -17,7 +17,7 @@ tarball=$work/$name
 mkdir -p "$tarball/completions"
 install "$binary" "$tarball/kvorum"
 install -m 644 deploy/debian/kvorum.{service,toml} deploy/debian/kvorum-backup.{service,timer} deploy/{alerts.yaml,dashboard.json} "$tarball"
-install -D -m 644 -t "$tarball/docs" docs/*.md
+cp -R --no-preserve=mode docs "$tarball"
 deploy/licences.py >"$tarball/LICENSES"
 "$binary" completions bash >"$tarball/completions/kvorum"
 "$binary" completions zsh >"$tarball/completions/_kvorum"
@@ -34,7 +34,10 @@ put usr/share/bash-completion/completions "$tarball/completions/kvorum"
 put usr/share/zsh/vendor-completions "$tarball/completions/_kvorum"
 put usr/share/fish/vendor_completions.d "$tarball/completions/kvorum.fish"
 put usr/share/kvorum deploy/{alerts.yaml,dashboard.json}
-put usr/share/doc/kvorum docs/*.md CHANGELOG.md
+put usr/share/doc/kvorum CHANGELOG.md
+cp -R "$tarball/docs/." "$deb/usr/share/doc/kvorum"
+# The settings files of installed nodes name this page.
+ln -s operate/install.md "$deb/usr/share/doc/kvorum/deploy.md"
 cp "$tarball/LICENSES" "$deb/usr/share/doc/kvorum/copyright"
 install -D -t "$deb/DEBIAN" deploy/debian/{postinst,prerm,postrm}
 echo /etc/kvorum/kvorum.toml >"$deb/DEBIAN/conffiles"

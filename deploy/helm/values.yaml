@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains the steps.
+# docs/operate/kubernetes.md explains the steps.
 
 # NAME is the release's name, or RELEASE-kvorum for a dependency. These make it RELEASE-nameOverride, or fullnameOverride.
 # Set them before the installation: another name is another cluster, with new volumes.
@@ -20,7 +20,7 @@ minMachines: auto
 bootstrap: false
 # Lets an upgrade begin although only some members are ready.
 skipUpgradeCheck: false
-# --mode, which counts only when the cluster begins. `redis` makes one replicated Redis: docs/one-redis.md.
+# --mode, which counts only when the cluster begins. `redis` makes one replicated Redis: docs/start/one-redis.md.
 mode: ""
 
 # The Secret whose key `password` is the password of the user `default`. By default NAME.
@@ -45,13 +45,13 @@ tls:
 plain:
   enabled: false
 
-# Redis Sentinels at NAME:26379, and for each pod at NAME-N.NAME-nodes.NAMESPACE.svc:26379: see docs/clients.md.
+# Redis Sentinels at NAME:26379, and for each pod at NAME-N.NAME-nodes.NAMESPACE.svc:26379: see docs/develop/clients.md.
 sentinel:
   enabled: false
   name: mymaster
 
 zones:
-  # Spreads the pods over zones, and the copies of each key too. Pods need the label below: see docs/kubernetes.md.
+  # Spreads the pods over zones, and the copies of each key too. Pods need the label below: see docs/operate/kubernetes.md.
   enabled: false
   label: topology.kubernetes.io/zone
 
@@ -61,7 +61,7 @@ resources:
   requests: { cpu: 500m, memory: 2Gi }
   limits: { memory: 2Gi }
 storage:
-  # To raise it later, see "Enlarge the volumes" in docs/kubernetes.md.
+  # To raise it later, see "Enlarge the volumes" in docs/operate/kubernetes.md.
   size: 20Gi
   className: ""
 # Further variables of the nodes, such as KVORUM_PARTITIONS.

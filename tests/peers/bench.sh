@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Writes docs/bench.md. ALL=1 also writes RESULTS.md: the special loads, and the storage engine beside others.
+# Writes docs/reference/benchmarks.md. ALL=1 also writes RESULTS.md: the special loads, and the storage engine beside others.
 #
 # It needs a built server (`make build`) and the peers; `make bench` takes care of them. Run nothing else meanwhile.
 set -euo pipefail

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the figures of README.md: the best and the worst row of docs/bench.md, and the limit about data beyond memory.
+"""Writes the figures of README.md: the best and the worst row of the benchmarks, and the limit about data beyond memory.
 
 With --check it changes nothing, and fails if a summary is out of date. `make tidy` runs that.
 """
@@ -64,16 +64,15 @@ def best_and_worst(page: str) -> list[str]:
         for row in table_after(f"## {title}\n", page):
             ratio, peer = min((number(row[f"{peer} / Kvorum"]), peer) for peer in PEERS if row[peer])
             ranked.append((ratio, f"{title[0].lower()}{title[1:]}: {row['load']} | {peer} | {ratio:.2f}"))
-    head = "| of the [benchmarks](docs/bench.md) | load | the stronger peer | its CPU time / Kvorum's |"
+    head = "| of the [benchmarks](docs/reference/benchmarks.md) | load | the stronger peer | its CPU time / Kvorum's |"
     return [head, "| --- | --- | --- | --: |", f"| the best | {max(ranked)[1]} |", f"| the worst | {min(ranked)[1]} |"]
 
 
 def main(arguments: list[str]) -> None:
     if arguments not in ([], ["--check"]):
         raise SystemExit(__doc__)
-    results, page, text = (
-        (ROOT / name).read_text(encoding="utf-8") for name in ("tests/peers/RESULTS.md", "docs/bench.md", "README.md")
-    )
+    names = ("tests/peers/RESULTS.md", "docs/reference/benchmarks.md", "README.md")
+    results, page, text = ((ROOT / name).read_text(encoding="utf-8") for name in names)
     before, _, rest = text.partition(BEGIN)
     _, end, after = rest.partition(END)
     fresh = before + BEGIN + "\n" + "\n".join(best_and_worst(page)) + "\n\n" + END + after

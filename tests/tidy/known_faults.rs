@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 const LIST: &str = "tests/known-faults.txt";
-const PAGE: &str = "docs/known-issues.md";
+const PAGE: &str = "docs/concepts/known-issues.md";
 /// Each heading in this section of the page is a fault that has a test.
 const SECTION: &str = "## Faults with a failing test";
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 LIST = "tests/known-faults.txt"
-PAGE = "docs/known-issues.md"
+PAGE = "docs/concepts/known-issues.md"
 
 
 @dataclass(frozen=True)

@@ -60,20 +60,13 @@ async function caught(page, draft, isReached, what) {
 }
 
 const VIEWS = [
-  { name: "cluster-dark", theme: "dark" },
   { name: "cluster-light", theme: "light" },
-  { name: "cluster-dark-1280", theme: "dark", width: 1280, height: 800 },
-  { name: "cluster-light-ko", theme: "light", language: "ko" },
   { name: "request-dark", theme: "dark", view: "request" },
-  { name: "request-light-ko", theme: "light", language: "ko", view: "request" },
-  { name: "phone-dark", theme: "dark", width: 390, height: 844 },
-  { name: "phone-light-ko", theme: "light", language: "ko", width: 390, height: 844 },
 ];
 
 /** Lessons whose question has just been answered by the cluster. */
 const LESSONS = [
   { name: "lesson-dark", lesson: "cap", theme: "dark" },
-  { name: "lesson-light-ko", lesson: "hint", theme: "light", language: "ko" },
   { name: "hash-tree-dark", lesson: "repair", step: 1, theme: "dark" },
 ];
 
@@ -94,7 +87,6 @@ async function apart(page) {
 
 const LIVE = [
   { name: "live-light", theme: "light", motion: "no-preference" },
-  { name: "live-dark-ko", theme: "dark", language: "ko", motion: "no-preference" },
 ];
 
 /** An import runs through the ring; one node has been Down and is back. */

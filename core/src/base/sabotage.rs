@@ -14,7 +14,7 @@ macro_rules! bugs {
             $(#[doc = "Retired with the code that it was in: it has no effect."] $retired,)*
         }
         impl Bug {
-            /// All that have an effect, as `docs/named-bugs.md` lists them.
+            /// All that have an effect.
             pub const ALL: &'static [Bug] = &[$(Bug::$variant),*];
             const RETIRED: &'static [Bug] = &[$(Bug::$retired),*];
             /// The name on the command line.

@@ -387,7 +387,7 @@ pub struct KeyCount {
 
 /// Counts since the start, for metrics. All only grow, but for the gauges.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
-#[allow(missing_docs)] // The names are those of the metrics; `docs/monitoring.md` describes them.
+#[allow(missing_docs)] // The names are those of the metrics; `docs/reference/metrics.md` describes them.
 pub struct Counters {
     pub gets: u64,
     pub puts: u64,

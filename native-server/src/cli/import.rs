@@ -107,7 +107,7 @@ const RDB_RECIPE: &str =
     "only a Redis can read an RDB file. Start one on a copy that is named dump.rdb, and import from that:
   redis-server --bind 127.0.0.1 --port 6390 --dir FOLDER_OF_THE_COPY --save ''
   kvorum import redis://127.0.0.1:6390
-See \"From a dump.rdb\" in docs/from-redis.md";
+See \"From a dump.rdb\" in docs/operate/migrate.md";
 
 /// `--delimiter`.
 fn delimiter(text: &str) -> Result<u8, String> {

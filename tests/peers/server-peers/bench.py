@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the server beside its peers. README.md has the method and the environment variables.
 
-  bench.py page             measures what a stranger would, and writes docs/bench.md, its chart and the README
+  bench.py page             measures what a stranger would, and writes docs/reference/benchmarks.md, its chart and the README
   bench.py run [GROUP ...]  measures these special loads, by default all but kvrocks-fill, and keeps their figures
   bench.py write            puts the last figures into RESULTS.md; groups that were not measured here keep their rows
   bench.py engines          runs ../lsm-peers, and puts its table into RESULTS.md
@@ -98,8 +98,8 @@ def write_page() -> None:
     about = circumstances(*stock.PEERS)
     tables = stock.measure()
     print(text := page.text(tables, about))
-    write("docs/bench.md", "page", lambda _: text)
-    (ROOT / "docs/bench.svg").write_text(page.chart(tables[0]), encoding="utf-8")
+    write("docs/reference/benchmarks.md", "page", lambda _: text)
+    (ROOT / "docs/reference/benchmarks.svg").write_text(page.chart(tables[0]), encoding="utf-8")
 
 
 def engines_table() -> str:

@@ -1,4 +1,4 @@
-"""The tables and the chart of docs/bench.md."""
+"""The tables and the chart of docs/reference/benchmarks.md."""
 
 from __future__ import annotations
 

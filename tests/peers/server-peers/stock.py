@@ -1,4 +1,4 @@
-"""What a stranger would measure: the list of `valkey-benchmark`, and BullMQ. docs/bench.md has the method."""
+"""What a stranger would measure: the list of `valkey-benchmark`, and BullMQ. docs/reference/benchmarks.md has the method."""
 
 from __future__ import annotations
 

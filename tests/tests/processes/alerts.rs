@@ -142,7 +142,7 @@ fn each_alert_fires_for_its_failure_and_none_for_a_healthy_node() {
         cases.push(case(&healthy, Some((&series, "1+0")), &[alert]));
         tested.insert(*alert);
     }
-    let manual = std::fs::read_to_string(root().join("docs/monitoring.md")).unwrap();
+    let manual = std::fs::read_to_string(root().join("docs/operate/monitor.md")).unwrap();
     for line in healthy.lines().filter_map(|line| line.strip_prefix("kvorum_problems{code=\"")) {
         let code = line.split('"').next().unwrap();
         assert!(PROBLEMS.iter().any(|known| known.0 == code), "{code} has no alert");

@@ -117,7 +117,7 @@ fn the_service_and_both_certificates_cover_the_sentinels() {
     assert_eq!(render("templates/services.yaml").matches("{ name: sentinel, port: 26379 }").count(), 2);
     let managed = render("templates/certificate.yaml");
 
-    let (certs, page) = (tempfile::tempdir().unwrap(), read("docs/kubernetes.md"));
+    let (certs, page) = (tempfile::tempdir().unwrap(), read("docs/operate/kubernetes.md"));
     let documented = page.lines().find(|line| line.starts_with("kvorum cert node")).unwrap();
     let (place, kvorum) = (certs.path().display(), binary().display().to_string());
     let line = documented.replacen("kvorum", &kvorum, 1);

@@ -121,7 +121,7 @@ fn leave_behind(node: &Node, behind: &str, pause: Duration) -> (Reply, Duration)
     (ask(&["GET", "k"]), longest_wait)
 }
 
-/// This is wrong, and `docs/promises.md` says so: the newer write should stay. Writes that waited through the same pause
+/// This is wrong, and `docs/concepts/known-issues.md` says so: the newer write should stay. Writes that waited through the same pause
 /// may replace each other, and the core does not know that the client of a write that begins late has gone.
 #[test]
 fn a_write_left_behind_replaces_a_newer_one_that_waited_through_the_same_pause() {

@@ -1,4 +1,4 @@
-//! Runs each recipe of `docs/clients.md` as it stands there, on three hosts with the names and ports of that page.
+//! Runs each recipe of `docs/develop/clients.md` as it stands there, on three hosts with the names and ports of that page.
 //!
 //! `tests/tools/need.sh node queues` gets the clients.
 //!
@@ -45,13 +45,13 @@ fn frame_of(language: &str) -> (PathBuf, [&'static str; 2], &'static str, &'stat
             "$stdout.sync = true\npassword, ca = 'PASSWORD', 'CA'",
             "loop do\n  begin; puts store.incr('n'); rescue StandardError => error; warn error.inspect; end\n  sleep 0.05\nend",
         ),
-        _ => panic!("docs/clients.md has a recipe in {language}, which this test cannot run"),
+        _ => panic!("docs/develop/clients.md has a recipe in {language}, which this test cannot run"),
     }
 }
 
 /// The languages and texts of the recipes. One for node-redis comes again for its version 5.10.
 fn recipes(with_tls: bool) -> Vec<(String, String)> {
-    let page = std::fs::read_to_string(root().join("docs/clients.md")).unwrap();
+    let page = std::fs::read_to_string(root().join("docs/develop/clients.md")).unwrap();
     let mut recipes = Vec::new();
     for (language, text) in page.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n')) {
         assert!(text.contains("With TLS: "), "a recipe does not say what TLS needs:\n{text}");

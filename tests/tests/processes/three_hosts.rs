@@ -1,4 +1,4 @@
-//! A cluster as `docs/deploy.md` sets it up: three hosts, TLS on all ports, and a password.
+//! A cluster as `docs/operate/install.md` sets it up: three hosts, TLS on all ports, and a password.
 
 use super::stock_clients::run;
 use kvorum_tests::cluster::Status;

@@ -1,4 +1,4 @@
-/** The routes of the serving node that the Overview and the Keys view use; docs/page-routes.md describes them. */
+/** The routes of the serving node that the Overview and the Keys view use; web/ROUTES.md describes them. */
 import { isRecord } from "./json.ts";
 import { type Read, amount, flag, list, maybe, object, oneOf, orNull, text } from "./readers.ts";
 import { type DatabaseSize, sizes } from "./sizes.ts";

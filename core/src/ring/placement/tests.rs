@@ -93,7 +93,7 @@ fn similar_names_share_no_token() {
     assert_eq!(all.len(), 3 * 128);
 }
 
-/// These are the figures of docs/placement.md.
+/// These are the figures of docs/reference/settings.md#placement.
 #[test]
 fn the_balanced_table_is_more_even_than_the_ring() {
     let measure = |token_count: u16| {

@@ -1,4 +1,4 @@
-//! Where the promises end, as `docs/promises.md` states it. Only the options and the script decide that, and
+//! Where the promises end, as `docs/concepts/guarantees.md` states it. Only the options and the script decide that, and
 //! never what a node reports.
 //!
 //! No quorum can promise anything once old folders make a quorum of their own. Nodes still notice that where

@@ -9,7 +9,7 @@ use crate::base::{BTreeMap, Micros};
 use crate::sim::verdict::Checker;
 use alloc::{format, vec::Vec};
 
-/// As `docs/changes.md` promises.
+/// As `docs/develop/notifications.md` promises.
 const TOLD_WITHIN: Micros = Micros::from_secs(6);
 
 /// What clients have written, by the index of each write.

@@ -1,4 +1,4 @@
-//! `soak traffic`: the messages that a node sends among 10 and among 100, as the table of `docs/hundred-nodes.md`.
+//! `soak traffic`: the messages that a node sends among 10 and among 100, as in `docs/internals/simulator.md`.
 
 use kvorum_core::ring::Mode;
 use kvorum_core::sim::Traffic;
