@@ -30,6 +30,9 @@ mod restore;
 
 mod sim;
 
+#[cfg(test)]
+mod manual;
+
 use crate::access::{DEFAULT, read_password, warning_about};
 use crate::server::{
     CheckOptions, Failure, RecoverOptions, ReshardOptions, ServerOptions, check, recover, reshard, serve,

@@ -203,24 +203,6 @@ mod tests {
     use crate::resp::{Limits, Parser, Step};
 
     #[test]
-    fn the_document_tells_of_every_command_what_the_table_says() {
-        let text =
-            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/commands.md")).unwrap();
-        for command in commands() {
-            let name = format!("`{}`", command.name.to_ascii_uppercase());
-            let cell =
-                command.summary.xor(command.refusal).expect(&name).replace("Differs from Redis:", "Here:");
-            let is_its_row = |row: &&str| row.split('|').nth(1).is_some_and(|names| names.contains(&name));
-            let row = text.lines().find(is_its_row).expect(&name);
-            assert!(row.ends_with(&format!("| {cell} |")), "docs/commands.md should say of {name}: {cell}");
-            assert!(
-                row.contains("| strong |") || row.contains("| differs |") == cell.contains("Here:"),
-                "{row}"
-            );
-        }
-    }
-
-    #[test]
     fn every_command_of_the_core_is_described_as_what_it_does() {
         for row in Definition::all().filter(|row| !row.name.starts_with('.')) {
             let command = description_of(row.name.as_bytes()).filter(|it| it.definition == Some(row));

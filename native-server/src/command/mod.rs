@@ -12,7 +12,7 @@ pub mod process;
 
 mod time;
 
-mod description;
+pub(crate) mod description;
 
 mod table;
 

@@ -162,6 +162,12 @@ impl Definition {
     pub fn only_reads(&self) -> bool {
         self.effect == Effect::Reads
     }
+
+    /// Whether an available keyspace refuses it, whatever its arguments.
+    pub fn needs_strong(&self) -> bool {
+        self.translation.is_none()
+    }
+
     /// Whether so many arguments, the name among them, are right.
     #[inline]
     pub fn takes(&self, count: usize) -> bool {
