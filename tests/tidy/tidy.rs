@@ -1,6 +1,7 @@
 //! House rules that a machine can check. Each message says what to do instead.
 
 mod known_faults;
+mod manual;
 mod structure;
 mod tally;
 mod tiers;
@@ -337,17 +338,6 @@ fn links_in_documents_lead_somewhere() {
             }
         }
     }
-    fail(&problems);
-}
-
-#[test]
-fn no_page_of_the_manual_is_too_long() {
-    let is_page = |file: &PathBuf| file.starts_with("docs") && file.extension().is_some_and(|e| e == "md");
-    let problems: Vec<_> = files()
-        .into_iter()
-        .filter(|file| is_page(file) && !file.ends_with("commands.md") && read(file).len() >= 16_000)
-        .map(|file| format!("{}: 16,000 bytes or more: give a topic a page of its own", file.display()))
-        .collect();
     fail(&problems);
 }
 
