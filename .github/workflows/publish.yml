@@ -1,4 +1,4 @@
-# Publishes the server, its image, the npm packages, the crate and the page when a tag `v…` is pushed: docs/publishing.md.
+# Publishes the server, its image, the npm packages, the crate, the page and the manual when a tag `v…` is pushed: docs/internals/releasing.md.
 name: publish
 on:
   push:
@@ -120,6 +120,8 @@ jobs:
       - run: make web
         env:
           KVORUM_SITE: ${{ steps.site.outputs.base_url }}
+      - run: cargo install --locked mdbook --version 0.5.2
+      - run: SOURCE_URL="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME" deploy/book.sh web/dist/manual
       - uses: actions/upload-pages-artifact@v5
         with:
           path: web/dist
