@@ -8,7 +8,7 @@
 //! holds a long stretch of them says that instead of listing them, so a scan goes past them in one step. Only if another
 //! owner lists a living key must it tell whether it knows of its end.
 
-use super::client::{Client, Op, Page, PageEntry, Refusal, Reply, RequestId};
+use super::client::{Client, Op, Page, PageEntry, Refusal, Reply};
 use super::context::{Context, Envelope, Part};
 use super::journal::ended_range;
 use super::pending::{Continuations, Ops, PartId, Token};
@@ -17,6 +17,7 @@ use super::store::{HashPage, HashRange, JournalId, PageRange, PageResult, Paging
 use super::timers::Timer;
 use crate::base::{BTreeMap, KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
 use crate::message::{DataMessage, Listing, OpId, PAGE_COUNT_MAX, Scan, ScannedKey};
+use crate::version::Hlc;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -50,9 +51,8 @@ enum AfterPage {
 #[derive(Debug, Clone)]
 struct ScanOp {
     id: OpId,
-    request: RequestId,
+    client: Client,
     partition: PartitionId,
-    keyspace: KeyspaceId,
     /// Owners that were not asked yet, the best first.
     left: Members,
     /// Asked, and not heard of.
@@ -79,6 +79,8 @@ struct MergedPage {
     dead_end: Option<u32>,
     /// Another owner lists living keys, so these have to list theirs too.
     is_full: bool,
+    /// How far garbage collection had repaired the partition before anybody was asked.
+    repaired_through: Hlc,
 }
 
 /// The earlier of two ends, where `None` is the end of the partition.
@@ -113,9 +115,23 @@ impl ScanOp {
         if reachable < needed {
             return Err(Refusal::ClusterDown { reachable, needed });
         }
-        let (Client { id: request, keyspace, .. }, awaiting) = (client, Members::new());
-        Ok(ScanOp { id: 0, request, partition, keyspace, left, awaiting, answered: 0, needed, page: None })
+        let awaiting = Members::new();
+        Ok(ScanOp { id: 0, client, partition, left, awaiting, answered: 0, needed, page: None })
     }
+
+    /// The same request again, if a round of garbage collection has ended since the owners were asked. An early page may
+    /// then list a key whose tombstone was removed before a later one.
+    fn repeat_after_collection(&self, cx: &Context) -> Option<Op> {
+        let (MergedPage { from, limit, with_expired, repaired_through, .. }, partition) =
+            (self.page.as_ref()?, self.partition);
+        (self.needed > 1 && *repaired_through != cx.store.repaired().through(partition)).then_some(Op::Scan {
+            partition,
+            from_hash: *from,
+            limit: *limit,
+            with_expired: *with_expired,
+        })
+    }
+
     /// Asks as many owners as are missing.
     fn ask_enough(&mut self, cx: &mut Context) {
         let missing = usize::from(self.needed.saturating_sub(self.answered));
@@ -127,7 +143,7 @@ impl ScanOp {
         self.ask(cx, &owners);
     }
     fn ask(&self, cx: &mut Context, owners: &[MemberId]) {
-        let ScanOp { id: op, keyspace, .. } = *self;
+        let (op, keyspace) = (self.id, self.client.keyspace);
         let message = self.page.as_ref().map_or(DataMessage::Count { op, keyspace }, |page| {
             let limit = if page.is_full { page.limit } else { page.limit | OR_DEAD };
             let limit = if page.with_expired { limit | WITH_EXPIRED } else { limit };
@@ -197,6 +213,7 @@ impl Scans {
                     from,
                     limit: limit.clamp(1, LIMIT_MAX),
                     with_expired,
+                    repaired_through: cx.store.repaired().through(partition),
                     ..MergedPage::default()
                 };
                 (partition, cx.keyspace(client.keyspace).r, Some(page))
@@ -260,8 +277,11 @@ impl Scans {
     }
     fn end(&mut self, cx: &mut Context, id: OpId, end: Result<Reply, Refusal>) {
         match (self.ops.remove(id), end) {
-            (Some(op), Ok(reply)) => cx.reply(op.request, reply),
-            (Some(op), Err(refusal)) => cx.refuse(op.request, refusal),
+            (Some(op), Ok(reply)) => match op.repeat_after_collection(cx) {
+                Some(again) => self.on_request(cx, op.client, &again, false),
+                None => cx.reply(op.client.id, reply),
+            },
+            (Some(op), Err(refusal)) => cx.refuse(op.client.id, refusal),
             (None, _) => {} // Another owner was faster.
         }
     }
@@ -325,7 +345,7 @@ impl Part for Scans {
     /// Too few owners have answered. What the others would have said is not known, and a guess would be taken for it.
     fn on_deadline(&mut self, cx: &mut Context, id: OpId) {
         if let Some(op) = self.ops.remove(id) {
-            cx.refuse(op.request, Refusal::NoQuorum { answered: op.answered, needed: op.needed });
+            cx.refuse(op.client.id, Refusal::NoQuorum { answered: op.answered, needed: op.needed });
         }
     }
     /// Somebody is silent: another owner is asked too, or that one again, for a message or its answer may be lost.

@@ -24,7 +24,7 @@ use crate::data::store::ReadResult;
 use crate::data::store::key::hint_key;
 use crate::message::{DataMessage, OpId, Read, ReadAnswer, Reason, RefusedWhy, Write};
 use crate::quorum::{Plan, Purpose, Tally, Verdict};
-use crate::version::Cell;
+use crate::version::{Cell, Hlc};
 use alloc::boxed::Box;
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -76,6 +76,8 @@ pub struct GetOp {
     asked: SmallVec<[(MemberId, Micros); 4]>,
     /// Who answered what.
     answers: SmallVec<[(MemberId, Option<Bytes>); 4]>,
+    /// How far garbage collection had repaired the partition before anybody was asked.
+    repaired_through: Hlc,
 }
 
 impl Available {
@@ -140,6 +142,7 @@ impl Available {
             repeats: 0,
             asked: SmallVec::new(),
             answers: SmallVec::new(),
+            repaired_through: cx.store.repaired().through(partition),
         });
         let flow = self.ask_enough(cx, &mut op, Ask::Enough);
         self.keep_get(op, flow);
@@ -272,6 +275,7 @@ impl Available {
     fn settle_get(&mut self, cx: &mut Context, op: &mut GetOp) -> Flow {
         let is_met = match op.purpose {
             ReadFor::Explain => op.answers.len() == op.plan.holders().len(),
+            _ if op.may_have_lost_tombstone(cx) => return self.restart_get(cx, op),
             _ => is_heard(cx, &op.plan.tally),
         };
         if is_met { self.finish_get(cx, op) } else { GOES_ON }
@@ -310,14 +314,19 @@ impl Available {
         cx.counters.hedged_reads += 1;
         self.ask_enough(cx, op, Ask::Again)
     }
-    /// The view changed: a moved partition, or a holder that went away, needs a new plan, and all are asked anew. The get has
-    /// another id from then on: an answer under the old one may speak for a seat that is somebody else's now, and says nothing
-    /// about new owners.
+    /// The view changed: a moved partition, or a holder that went away, needs a new plan. An earlier answer may speak
+    /// for a seat that is somebody else's now, and says nothing about new owners.
     pub(super) fn revise_get(&mut self, cx: &mut Context, op: &mut GetOp, is_moved: bool) -> Flow {
         if !is_moved && op.plan.holders().iter().all(|(holder, _)| cx.view().is_usable(*holder)) {
             return GOES_ON;
         }
+        self.restart_get(cx, op)
+    }
+
+    /// Asks anew, with a new plan. The get has another id from then on, so that late answers do not count.
+    fn restart_get(&mut self, cx: &mut Context, op: &mut GetOp) -> Flow {
         op.plan = cx.plan(op.partition, op.r, Purpose::Read);
+        op.repaired_through = cx.store.repaired().through(op.partition);
         op.asked.clear();
         op.answers.clear();
         let old_id = core::mem::replace(&mut op.id, cx.op_id());
@@ -374,6 +383,13 @@ impl Available {
 }
 
 impl GetOp {
+    /// Whether the answers differ, and a round of garbage collection has ended since they were asked for. An early
+    /// answer may then hold a value whose tombstone was removed before a later one, and a merge would bring it back.
+    fn may_have_lost_tombstone(&self, cx: &Context) -> bool {
+        self.repaired_through != cx.store.repaired().through(self.partition)
+            && self.answers.windows(2).any(|pair| pair[0].1 != pair[1].1)
+    }
+
     /// Why "not there" would be more than is known: nobody holds anything, and too few of those who said so are owners.
     fn unproven_absence(&self, cx: &Context) -> Option<Refusal> {
         let (heard, needed) = self.plan.tally.owners_heard();

@@ -249,3 +249,51 @@ fn a_put_from_before_a_promise_gets_no_dot() {
     );
     assert!(owners.iter().all(|owner| world.held(*owner, "milk").is_none()));
 }
+
+/// Asks an owner that has missed the deletion of "milk". It answers itself at once, and the other owners get its question
+/// only after they have removed the tombstone.
+fn ask_across_a_collection(op: fn(PartitionId) -> Op) -> Reply {
+    let mut world = World::collecting(4, 3, Micros::from_millis(300));
+    world.patience = Micros::from_secs(60);
+    let (partition, owners) = world.place("milk");
+    assert!(is_done(&world.put(owners[0], 0, "milk")));
+    world.run(50);
+    world.holds_back = |sent| matches!(sent.message, DataMessage::Write(_));
+    let key = Bytes::from_static(b"milk");
+    let deletion = world.ask(owners[0], 0, Op::Delete { key, context: None, w: None });
+    world.run(5);
+    let late: Vec<_> = world.held_back.extract_if(.., |sent| sent.to.0 == owners[2]).collect();
+    world.let_go();
+    world.run(5);
+    assert!(world.reply(deletion).is_some_and(is_done));
+    assert_eq!(world.tombstones(owners[2]), 0);
+
+    world.holds_back =
+        |sent| sent.from != sent.to && matches!(sent.message, DataMessage::Read(_) | DataMessage::Scan(_));
+    let request = world.ask(owners[2], 0, op(partition));
+    world.run(5);
+    let holds_back = world.holds_back;
+    let questions = core::mem::replace(&mut world.held_back, late);
+    world.let_go();
+    (world.holds_back, world.held_back) = (holds_back, questions);
+    world.run(10_000);
+    assert!(owners.iter().all(|owner| world.held(*owner, "milk").is_none()));
+    assert!(world.reply(request).is_none());
+
+    world.let_go();
+    world.run(100);
+    world.reply(request).expect("it is answered").clone()
+}
+
+#[test]
+fn a_get_that_waits_through_a_collection_returns_no_deleted_value() {
+    let reply = ask_across_a_collection(|_| get(Bytes::from_static(b"milk"), None));
+    assert!(matches!(&reply, Reply::Read(read) if read.cell.is_none()), "{reply:?}");
+}
+
+#[test]
+fn a_scan_that_waits_through_a_collection_lists_no_deleted_key() {
+    let scan = |partition| Op::Scan { partition, from_hash: 0, limit: 100, with_expired: false };
+    let reply = ask_across_a_collection(scan);
+    assert!(matches!(&reply, Reply::Page(page) if page.entries.is_empty()), "{reply:?}");
+}
