@@ -1,7 +1,7 @@
-//! `kvorum export`: writes all keys and values to a JSON-lines or CSV file, or as commands for a Redis. The file gets
-//! its name only when it is whole; until then the name ends in `.part`.
+//! `kvorum export`: writes all keys and values to a JSON-lines or CSV file, or as commands for a Redis.
 
 mod commands;
+mod part_file;
 
 use super::client::{Answer, Client, patiently};
 use super::status::Status;
@@ -15,8 +15,8 @@ use csv::QuoteStyle;
 use indicatif::{ProgressBar, ProgressStyle};
 use kvorum_core::node::Code;
 use kvorum_core::value::Kind;
+use part_file::PartFile;
 use serde::Serialize;
-use std::fs::{File, rename};
 use std::io::{BufWriter, Write};
 use std::path::PathBuf;
 
@@ -264,13 +264,10 @@ pub fn run(options: &ExportOptions) -> u8 {
         complain("--for-spreadsheet is for a file whose name ends in .csv");
         return MISTAKE;
     }
-    let mut part = options.file.clone().into_os_string();
-    part.push(".part");
-    let part = PathBuf::from(part);
-    let file = match File::create(&part) {
-        Ok(file) => BufWriter::with_capacity(1 << 20, PacedFile::new(file)),
+    let (part, file) = match PartFile::create(&options.file) {
+        Ok((part, file)) => (part, BufWriter::with_capacity(1 << 20, PacedFile::new(file))),
         Err(error) => {
-            complain(format!("{} cannot be written: {error}", part.display()));
+            complain(format!("{} cannot be written: {error}", options.file.display()));
             return NOT_DONE;
         }
     };
@@ -294,13 +291,8 @@ pub fn run(options: &ExportOptions) -> u8 {
             table.formula_count
         ));
     }
-    let result = match count {
-        Ok(()) => {
-            target.finish().and_then(|()| rename(&part, &options.file).map_err(|error| error.to_string()))
-        }
-        Err(why) => Err(why),
-    };
-    match result {
+    let written = count.and_then(|()| target.finish());
+    match written.and_then(|()| part.publish().map_err(|error| error.to_string())) {
         Ok(()) => {
             complain(format!("{} keys written to {}", bar.position(), options.file.display()));
             warn_of_loss(options);
@@ -309,13 +301,18 @@ pub fn run(options: &ExportOptions) -> u8 {
             }
             DONE
         }
+        Err(why) if bar.position() == 0 => {
+            part.discard();
+            complain(format!("{why}; nothing was exported"));
+            NOT_DONE
+        }
         Err(why) => {
             complain(format!(
                 "{why}; {} keys are in {}, which is incomplete: run the command again",
                 bar.position(),
-                part.display()
+                part.path.display()
             ));
-            if bar.position() > 0 { PARTLY } else { NOT_DONE }
+            PARTLY
         }
     }
 }

@@ -108,6 +108,10 @@ const RDB_RECIPE: &str =
   redis-server --bind 127.0.0.1 --port 6390 --dir FOLDER_OF_THE_COPY --save ''
   kvorum import redis://127.0.0.1:6390
 See \"From a dump.rdb\" in docs/operate/migrate.md";
+const RESP_RECIPE: &str = "a .resp file has commands for a Redis, to which `redis-cli --pipe < FILE.resp` sends them. \
+    To move keys between Kvorum clusters, export them to a .jsonl file";
+/// What to do with the files that this command does not read, by their extensions.
+const RECIPES: [(&str, &str); 2] = [("rdb", RDB_RECIPE), ("resp", RESP_RECIPE)];
 
 /// `--delimiter`.
 fn delimiter(text: &str) -> Result<u8, String> {
@@ -150,8 +154,9 @@ struct Tally {
 
 /// `kvorum import`.
 pub fn run(options: &ImportOptions) -> u8 {
-    if options.file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("rdb")) {
-        complain(RDB_RECIPE);
+    let extension = options.file.extension().unwrap_or_default();
+    if let Some((_, recipe)) = RECIPES.iter().find(|(name, _)| extension.eq_ignore_ascii_case(name)) {
+        complain(recipe);
         return MISTAKE;
     }
     match (redis::is_address(&options.file), options.key.is_some() || options.exported) {

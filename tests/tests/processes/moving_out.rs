@@ -5,10 +5,12 @@ use crate::journals::converse;
 use crate::one_redis::FLAGS;
 use crate::users::play;
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::node::{Node, PATIENCE, binary, complaint, kvorum};
 use kvorum_tests::wait::until_true;
-use std::fs::File;
-use std::process::Command;
+use std::fs::{File, Permissions};
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
+use std::process::{Command, Stdio};
 
 /// Exports a keyspace, pipes it into a Redis, and has both sides compared.
 pub fn move_out(node: &Node, keyspace: &str, redis: &Redis) {
@@ -81,6 +83,43 @@ fn fields_go_back_with_their_expiry() {
     play(&mut cluster[0].client(), "HSET h a 1 b 2\nHPEXPIREAT h 4000000000123 FIELDS 1 a");
     move_out(&cluster[0], "0", &redis);
     converse(&mut redis.client(), "HPEXPIRETIME h FIELDS 2 a b => [4000000000123 -1]");
+}
+
+#[test]
+fn a_file_is_written_by_one_export_at_a_time_and_stays_private() {
+    let cluster = Cluster::start(1, &FLAGS);
+    play(&mut cluster[0].client(), "SET k secret");
+    let (file, part) = (cluster.root().join("all.resp"), cluster.root().join("all.resp.part"));
+    let (name, url) = (file.to_str().unwrap(), cluster[0].url());
+    std::fs::write(&file, "old").unwrap();
+    std::fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();
+    let fails = |flags: &[&str], why: &str| {
+        let output = kvorum(&[&["export", "--admin", &url], flags].concat());
+        assert!(output.status.code() == Some(1) && complaint(&output).contains(why), "{output:?}");
+        assert_eq!(std::fs::read(&file).unwrap(), b"old");
+    };
+
+    // The first export waits for a node that does not answer.
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut first = Command::new(binary());
+    first.args(["export", name, "--admin", &silent.local_addr().unwrap().to_string()]).stderr(Stdio::null());
+    let (mut first, _connection) = (first.spawn().unwrap(), silent.accept().unwrap());
+    fails(&[name], "another export is writing it");
+    first.kill().unwrap();
+    first.wait().unwrap();
+
+    fails(&[name, "--keyspace", "16"], "nothing was exported");
+    assert!(!part.exists());
+    let folder = cluster.root().join("folder.resp");
+    std::fs::create_dir(&folder).unwrap();
+    fails(&[folder.to_str().unwrap()], "folder.resp cannot be written");
+
+    std::fs::write(&part, "stale".repeat(1_000)).unwrap();
+    assert!(kvorum(&["export", name, "--admin", &url]).status.success());
+    let text = std::fs::read_to_string(&file).unwrap();
+    assert!(text.contains("secret") && !text.contains("stale"), "{text}");
+    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    import(name, &cluster[0], &[], 2, &["redis-cli --pipe"]);
 }
 
 #[test]

@@ -1,0 +1,55 @@
+//! The file that an export writes. Its name ends in `.part` until it is complete.
+
+use std::fs::{File, OpenOptions, Permissions, TryLockError, remove_file, rename};
+use std::io;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+/// No other export writes the file while this exists.
+pub struct PartFile {
+    pub path: PathBuf,
+    target: PathBuf,
+    /// It is only held, for its lock.
+    _lock: File,
+}
+
+impl PartFile {
+    /// Returns it with an empty file, which those may read who may read the `target` that it replaces.
+    pub fn create(target: &Path) -> io::Result<(PartFile, File)> {
+        let replaced = target.metadata().ok();
+        if replaced.as_ref().is_some_and(|replaced| replaced.is_dir()) {
+            return Err(io::ErrorKind::IsADirectory.into());
+        }
+        // The owner must be able to write it again after an interruption.
+        let mode = replaced.map(|replaced| replaced.mode() & 0o777 | 0o200);
+        let path = target.with_added_extension("part");
+        let file = OpenOptions::new()
+            .create(true)
+            .truncate(false)
+            .write(true)
+            .mode(mode.unwrap_or(0o666))
+            .open(&path)?;
+        // A file system without locks gives another error, which is no reason to refuse an export.
+        let is_locked = matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+        // The export that held the lock may have renamed the file since it was opened here.
+        let opened = file.metadata()?;
+        if is_locked || !path.metadata().is_ok_and(|named| named.ino() == opened.ino()) {
+            return Err(io::Error::other("another export is writing it"));
+        }
+        if let Some(mode) = mode.filter(|mode| *mode != opened.mode() & 0o777) {
+            file.set_permissions(Permissions::from_mode(mode))?;
+        }
+        file.set_len(0)?;
+        Ok((PartFile { path, target: target.into(), _lock: file.try_clone()? }, file))
+    }
+
+    /// Gives the file its name.
+    pub fn publish(&self) -> io::Result<()> {
+        rename(&self.path, &self.target)
+    }
+
+    /// Removes the file. If that fails, the next export replaces it.
+    pub fn discard(self) {
+        let _ = remove_file(&self.path);
+    }
+}
