@@ -9,6 +9,7 @@ use super::status::Status;
 use super::{AdminOptions, DONE, MISTAKE, NOT_DONE, complain};
 use crate::access::DEFAULT;
 use clap::{Args, ValueEnum};
+use kvorum_core::node::Code;
 use node::{Node, PORT_STEP};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use std::io::Write;
@@ -97,7 +98,7 @@ fn run_in(root: &Path, options: &DemoOptions) -> Result<(), String> {
             ));
         }
         print(welcome(&cluster.nodes, options));
-        cluster.supervise(options.restart_after)?;
+        cluster.supervise(options.restart_after);
     }
     print(match &options.data {
         Some(root) => format!("stopping the cluster; its data stays in {}", root.display()),
@@ -121,7 +122,8 @@ impl Cluster {
             };
             cluster.nodes.push(Node::new(root, index + 1, options.port + index * PORT_STEP, flags));
         }
-        cluster.nodes.iter().try_for_each(Node::check_ports)?;
+        let checked = cluster.nodes.iter().try_for_each(Node::check_ports);
+        checked.map_err(|why| format!("{why}; choose others with --port"))?;
         print("starting the cluster");
         cluster.nodes.iter_mut().try_for_each(Node::start)?;
         Ok(cluster)
@@ -133,7 +135,7 @@ impl Cluster {
         !self.is_ending.load(Relaxed)
     }
 
-    /// Returns the status once each node is a ready member with its share, or `None` if the demo is to end.
+    /// Returns the status once each node is a ready member with its share and a quorum, or `None` if the demo is to end.
     fn wait_ready(&mut self) -> Result<Option<Status>, String> {
         let admin_of = |node: &Node| AdminOptions {
             admin: node.admin(),
@@ -146,6 +148,11 @@ impl Cluster {
         let is_whole = |status: &Status| {
             status.moving == 0
                 && status.nodes.iter().filter(|node| node.state == "up").count() == clients.len()
+                && status.problems.iter().all(|problem| problem.code != Code::NoQuorum.name())
+        };
+        let status_if_ready = |client: &Client| {
+            client.get("/readyz")?.done()?;
+            client.get("/status").and_then(Answer::read::<Status>)
         };
         let began = Instant::now();
         while self.goes_on() {
@@ -154,11 +161,10 @@ impl Cluster {
                     node.start()?;
                 }
             }
-            let ready = clients.iter().try_for_each(|client| client.get("/readyz")?.done().map(drop));
-            match ready.and_then(|()| clients[0].get("/status")).and_then(Answer::read::<Status>) {
-                Ok(status) if is_whole(&status) => return Ok(Some(status)),
-                status if began.elapsed() > READY_WITHIN => {
-                    let why = status.err().unwrap_or("not all nodes have joined".into());
+            match clients.iter().map(status_if_ready).collect::<Result<Vec<Status>, String>>() {
+                Ok(mut statuses) if statuses.iter().all(is_whole) => return Ok(statuses.pop()),
+                statuses if began.elapsed() > READY_WITHIN => {
+                    let why = statuses.err().unwrap_or("not all nodes have joined".into());
                     return Err(format!(
                         "the cluster is not ready after {} s: {why}",
                         READY_WITHIN.as_secs()
@@ -170,29 +176,32 @@ impl Cluster {
         Ok(None)
     }
 
-    fn supervise(&mut self, restart_after: u16) -> Result<(), String> {
+    /// Starts each node again that has ended, or could not start. The others serve meanwhile, and keep its data.
+    fn supervise(&mut self, restart_after: u16) {
         let mut starts_at = vec![None; self.nodes.len()];
         while self.goes_on() {
             for (node, start_at) in self.nodes.iter_mut().zip(&mut starts_at) {
-                if node.has_ended()? {
-                    print(format!(
-                        "node {} has ended; it starts again in {restart_after} seconds",
-                        node.name
-                    ));
+                let why_down = if start_at.take_if(|at| *at <= Instant::now()).is_some() {
+                    restart(node).err()
+                } else {
+                    node.has_ended().map_or_else(Some, |has_ended| {
+                        has_ended.then(|| format!("node {} has ended", node.name))
+                    })
+                };
+                if let Some(why) = why_down {
+                    print(format!("{why}; it starts again in {restart_after} seconds"));
                     *start_at = Some(Instant::now() + Duration::from_secs(restart_after.into()));
-                }
-                if start_at.take_if(|at| *at <= Instant::now()).is_some() {
-                    node.start()?;
-                    print(format!(
-                        "node {} is back, as process {}",
-                        node.name,
-                        node.process_id().unwrap_or(0)
-                    ));
                 }
             }
         }
-        Ok(())
     }
+}
+
+fn restart(node: &mut Node) -> Result<(), String> {
+    node.check_ports().map_err(|why| format!("node {} stays down: {why}", node.name))?;
+    node.start()?;
+    print(format!("node {} is back, as process {}", node.name, node.process_id().unwrap_or(0)));
+    Ok(())
 }
 
 impl Drop for Cluster {

@@ -91,6 +91,36 @@ fn a_killed_node_comes_back_and_ctrl_c_leaves_nothing() {
     assert_eq!(demo.temporary.path().read_dir().unwrap().count(), 0);
 }
 
+#[test]
+fn the_others_go_on_while_the_port_of_a_killed_node_is_taken() {
+    let addresses = three_addresses();
+    let mut demo = Demo::start(addresses[0], &["--mode", "redis"]);
+    converse(&mut Client::connect(addresses[0], PATIENCE).unwrap(), "INCR k => 1");
+    // While the demo is paused, it cannot start the node before the port is taken.
+    signal(&demo.child.id().to_string(), Signal::STOP);
+    signal(&demo.word_after("kill -9 "), Signal::KILL);
+    let take = || TcpListener::bind(addresses[2]).map_err(|error| error.to_string());
+    let taken = until(PATIENCE, "the port is free", take).0;
+    signal(&demo.child.id().to_string(), Signal::CONT);
+    assert_eq!(demo.word_after("node n3 stays down: port "), addresses[2].port().to_string());
+    wait_for_value(addresses[1], "1");
+    drop(taken);
+    wait_for_value(addresses[2], "1");
+    assert_eq!(demo.end(Signal::INT), Some(0));
+}
+
+#[test]
+fn a_cluster_on_other_ports_serves_as_soon_as_it_is_called_ready() {
+    let folder = TempDir::new().unwrap();
+    let flags = ["--mode", "redis", "--data", folder.path().to_str().unwrap()];
+    for count in 1..=2 {
+        let addresses = three_addresses();
+        let mut demo = Demo::start(addresses[0], &flags);
+        converse(&mut Client::connect(addresses[1], PATIENCE).unwrap(), &format!("INCR k => {count}"));
+        assert_eq!(demo.end(Signal::TERM), Some(0));
+    }
+}
+
 // Tier: long
 #[test]
 fn the_server_from_npm_runs_the_demo_and_bullmq_works_through_a_kill() {

@@ -41,7 +41,7 @@ impl Node {
     pub fn check_ports(&self) -> Result<(), String> {
         (self.port..self.port + 3).try_for_each(|port| match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
             Ok(_) => Ok(()),
-            Err(error) => Err(format!("port {port} cannot be used: {error}; choose others with --port")),
+            Err(error) => Err(format!("port {port} cannot be used: {error}")),
         })
     }
 
