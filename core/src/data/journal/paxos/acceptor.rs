@@ -56,6 +56,18 @@ pub fn is_full(cx: &Context, id: JournalId, step: &Step) -> bool {
     }
 }
 
+/// Returns what the leader hears if there is no room for the step at `index`. Only with `Overloaded` does it keep
+/// its clients waiting. That suits steps which just wait for the disk to apply them, while a gap may take long to close.
+fn why_full(cx: &mut Context, id: JournalId, index: u64) -> RefusedWhy {
+    if cx.store.lacks_space_for(0) {
+        return RefusedWhy::DiskFull;
+    }
+    let journal = cx.store.journal(id);
+    let has_gap =
+        (journal.applied().index + 1..index).any(|earlier| !journal.accepted.contains_key(&earlier));
+    if has_gap { RefusedWhy::Refilling } else { RefusedWhy::Overloaded }
+}
+
 fn promised(cx: &Context, id: JournalId) -> Ballot {
     cx.store.journal(id).state.promised
 }
@@ -110,9 +122,8 @@ impl Acceptor {
             return false;
         }
         if is_full(cx, id, step) {
-            // Catching up may take long. With `Overloaded` the leader would keep its clients waiting for it.
-            let is_low = cx.store.lacks_space_for(0);
-            leader.refuse(cx, if is_low { RefusedWhy::DiskFull } else { RefusedWhy::Refilling });
+            let why = why_full(cx, id, index);
+            leader.refuse(cx, why);
             return false;
         }
         let Some(purpose) = self.find_space(cx, leader, step, is_recovered) else { return false };

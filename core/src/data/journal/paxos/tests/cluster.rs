@@ -2,6 +2,7 @@
 //! unless the test says so. A step carries one word, and the state machine only lists those.
 
 use crate::base::{Bug, Epoch, KeyspaceId, MemberId, Micros, Now, PartitionId, Sabotage};
+use crate::data::CatchUpLimits;
 use crate::data::client::{RequestId, Requester};
 use crate::data::context::Context;
 use crate::data::io::{Config, Output, WorkDone};
@@ -67,6 +68,8 @@ pub struct Cluster {
     pub in_flight: Vec<Sent>,
     /// The `next` owners of the following changes are learners.
     pub is_learning: bool,
+    /// The limits of the nodes that start from now on.
+    pub catch_up: CatchUpLimits,
     view: View,
     now: Micros,
 }
@@ -87,7 +90,14 @@ impl Cluster {
     /// Makes so many members, of which the first `owner_count` own the journal.
     pub fn new(member_count: u16, owner_count: u8) -> Cluster {
         let (view, now) = (fixture::view(member_count, owner_count), Micros::from_secs(100));
-        let mut cluster = Cluster { nodes: Vec::new(), in_flight: Vec::new(), is_learning: false, view, now };
+        let mut cluster = Cluster {
+            nodes: Vec::new(),
+            in_flight: Vec::new(),
+            is_learning: false,
+            catch_up: CatchUpLimits::of_shard(1),
+            view,
+            now,
+        };
         cluster.nodes = (0..member_count).map(|me| cluster.start(me, MemoryDisk::default())).collect();
         cluster
     }
@@ -111,7 +121,8 @@ impl Cluster {
     fn start(&self, me: u16, mut disk: MemoryDisk) -> Node {
         let (entropy, mut cache) = (self.now.0 + 2 * u64::from(me), BlockCache::new(1 << 20));
         let sabotage = BUG.get().and_then(Sabotage::with).unwrap_or_default();
-        let mut config = Config { entropy, sabotage, ..crate::data::tests::config() };
+        let mut config =
+            Config { entropy, sabotage, catch_up: self.catch_up, ..crate::data::tests::config() };
         config.engine.sabotage = sabotage;
         let (mut cx, ..) = Context::open(self.clocks(), config, &mut disk, &mut cache).unwrap();
         cx.set_view(self.view_of(me));

@@ -5,6 +5,7 @@ mod cluster;
 use super::Inherited;
 use crate::base::{Bug, Epoch, MemberId, Random};
 use crate::data::timing::UNCOMMITTED_MAX;
+use crate::lsm::Purpose;
 use crate::message::{Ballot, Decline, Head, JournalHistory, JournalMessage as Message, JournalPage};
 use crate::message::{RefusedWhy, Step, StepId, Votes};
 use alloc::{boxed::Box, vec, vec::Vec};
@@ -89,6 +90,20 @@ fn an_acceptor_keeps_a_step_behind_a_gap_when_it_accepts_a_later_one() {
     let [Message::Promise(votes)] = &cluster.ask(1, 0, prepare(6))[..] else { panic!("no promise") };
     assert_eq!((votes.head.last_index, &votes.next), (4, &Some((ballot(5), b))));
     assert_eq!(cluster.log(0).applied, NOTHING);
+}
+
+#[test]
+fn a_full_acceptor_has_the_leader_wait_for_it_unless_it_has_a_gap() {
+    let mut cluster = Cluster::new(3, 3);
+    cluster.catch_up.accepted_bytes_max = 0;
+    cluster.restart(0);
+    let at = |index: u64| step(ballot(5), StepId { name: ballot(5), index: index - 1 }, "a");
+    // These do not continue its empty history, so it applies none of them.
+    assert!(is_vote(&cluster.ask(1, 0, accept(5, &at(2)))));
+    assert!(cluster.ask(1, 0, accept(5, &at(3))).contains(&Message::Refused(RefusedWhy::Refilling)));
+    cluster.act(0, |node| node.cx.store.accept(JOURNAL, ballot(5), &at(1), Purpose::Adding)).unwrap();
+    assert!(cluster.ask(1, 0, accept(5, &at(3))).contains(&Message::Refused(RefusedWhy::Overloaded)));
+    assert!(cluster.ask(1, 0, accept(5, &at(4))).contains(&Message::Refused(RefusedWhy::Refilling)));
 }
 
 #[test]
