@@ -314,8 +314,8 @@ impl Available {
         cx.counters.hedged_reads += 1;
         self.ask_enough(cx, op, Ask::Again)
     }
-    /// The view changed: a moved partition, or a holder that went away, needs a new plan. An earlier answer may speak
-    /// for a seat that is somebody else's now, and says nothing about new owners.
+    /// Restarts the get after a change of the view, if its partition has moved or a holder is down. Earlier answers may
+    /// come from replicas that are no longer in the quorum.
     pub(super) fn revise_get(&mut self, cx: &mut Context, op: &mut GetOp, is_moved: bool) -> Flow {
         if !is_moved && op.plan.holders().iter().all(|(holder, _)| cx.view().is_usable(*holder)) {
             return GOES_ON;
@@ -323,7 +323,7 @@ impl Available {
         self.restart_get(cx, op)
     }
 
-    /// Asks anew, with a new plan. The get has another id from then on, so that late answers do not count.
+    /// Sends the read again with a new plan and a new operation id, so that late answers to the old id are ignored.
     fn restart_get(&mut self, cx: &mut Context, op: &mut GetOp) -> Flow {
         op.plan = cx.plan(op.partition, op.r, Purpose::Read);
         op.repaired_through = cx.store.repaired().through(op.partition);

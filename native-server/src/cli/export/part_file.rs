@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 pub struct PartFile {
     pub path: PathBuf,
     target: PathBuf,
-    /// It is only held, for its lock.
+    /// This handle keeps the lock until the file is renamed.
     _lock: File,
 }
 
 impl PartFile {
-    /// Returns it with an empty file, which those may read who may read the `target` that it replaces.
+    /// Creates and locks an empty file. It gets the permissions of `target`, if that exists.
     pub fn create(target: &Path) -> io::Result<(PartFile, File)> {
         let replaced = target.metadata().ok();
         if replaced.as_ref().is_some_and(|replaced| replaced.is_dir()) {

@@ -56,8 +56,8 @@ pub fn is_full(cx: &Context, id: JournalId, step: &Step) -> bool {
     }
 }
 
-/// Returns what the leader hears if there is no room for the step at `index`. Only with `Overloaded` does it keep
-/// its clients waiting. That suits steps which just wait for the disk to apply them, while a gap may take long to close.
+/// Returns the refusal for a step at `index` that has no room. The leader keeps its clients waiting only on
+/// `Overloaded`, so an acceptor with a gap, which may take long to close, answers `Refilling`.
 fn why_full(cx: &mut Context, id: JournalId, index: u64) -> RefusedWhy {
     if cx.store.lacks_space_for(0) {
         return RefusedWhy::DiskFull;
