@@ -86,3 +86,23 @@ fn each_command_draws_its_own_random_numbers() {
         }
     }
 }
+
+// Tier: ci
+#[test]
+fn watches_of_a_deleted_key_share_steps() {
+    let cluster = Cluster::start(3, &FLAGS);
+    let client = &mut cluster[0].client();
+    converse(client, "SET other 1 => OK");
+    let step_count = || (0..3).map(|index| cluster[index].metric("kvorum_steps_total")).sum::<f64>();
+    let mut steps_with = |watch: &str| {
+        let before = step_count();
+        let replies = pipeline(client, &["SET lock 1", "DEL lock", watch].repeat(200));
+        assert!(replies.chunks(3).all(|round| round[1] == Reply::Integer(1)), "{replies:?}");
+        converse(client, "UNWATCH => OK");
+        step_count() - before
+    };
+    let usual = steps_with("WATCH other");
+    assert!(usual < 50.0, "the pipeline has taken {usual} steps");
+    let deleted = steps_with("WATCH lock");
+    assert!(deleted < 50.0, "watches of a deleted key have ended their steps: {deleted} steps");
+}
