@@ -11,6 +11,10 @@ use std::collections::BTreeSet;
 
 const TIME_SCRIPT: &str = "EVAL return(redis.call('TIME')) 0";
 
+fn step_count(cluster: &Cluster) -> f64 {
+    cluster.nodes.iter().map(|node| node.metric("kvorum_steps_total")).sum()
+}
+
 #[track_caller]
 fn assert_rising(times: &[Reply]) {
     let number = |time: &Reply, at: usize| time.items()[at].text().unwrap().parse::<u64>().unwrap();
@@ -22,7 +26,6 @@ fn assert_rising(times: &[Reply]) {
 fn read_only_scripts_take_no_step_and_see_the_last_write() {
     let cluster = Cluster::start(3, &FLAGS);
     let mut clients = [0, 1, 2].map(|index| cluster[index].client());
-    let step_count = || (0..3).map(|index| cluster[index].metric("kvorum_steps_total")).sum::<f64>();
     for value in 0..20 {
         converse(&mut clients[value % 3], &format!("SET other {value} => OK"));
         for client in &mut clients {
@@ -32,7 +35,7 @@ fn read_only_scripts_take_no_step_and_see_the_last_write() {
             );
         }
     }
-    assert!(step_count() < 100.0, "{} steps", step_count());
+    assert!(step_count(&cluster) < 100.0, "{} steps", step_count(&cluster));
 }
 
 #[test]
@@ -93,13 +96,12 @@ fn watches_of_a_deleted_key_share_steps() {
     let cluster = Cluster::start(3, &FLAGS);
     let client = &mut cluster[0].client();
     converse(client, "SET other 1 => OK");
-    let step_count = || (0..3).map(|index| cluster[index].metric("kvorum_steps_total")).sum::<f64>();
     let mut steps_with = |watch: &str| {
-        let before = step_count();
+        let before = step_count(&cluster);
         let replies = pipeline(client, &["SET lock 1", "DEL lock", watch].repeat(200));
         assert!(replies.chunks(3).all(|round| round[1] == Reply::Integer(1)), "{replies:?}");
         converse(client, "UNWATCH => OK");
-        step_count() - before
+        step_count(&cluster) - before
     };
     let usual = steps_with("WATCH other");
     assert!(usual < 50.0, "the pipeline has taken {usual} steps");
