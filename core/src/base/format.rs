@@ -9,7 +9,8 @@
 //! | 1 | 1 | 3 | 1 | 1 | 1 to 4 | commit 8a31f71 |
 //! | 2 | 2 | 4 | 1 | 1 | 1 to 6 | commit d03cecc8 |
 //! | 3 | 3 | 5 | 1 | 1 | 1 to 6 | commit 44d1c2f9 |
-//! | 4 | 4 | 6 | 1 | 1 | 1 to 6 | not released yet |
+//! | 4 | 4 | 6 | 1 | 1 | 1 to 6 | commit fc82cd02 |
+//! | 5 | 5 | 7 | 1 | 1 | 1 to 6 | not released yet |
 //! | n | n | n + 2 | n + 1 | n + 1 | | |
 //!
 //! Format 1 brings shorter records of the log (`lsm/frame.rs`), keys of strong keyspaces (`data/store/record.rs`), and what a
@@ -17,8 +18,8 @@
 //! topology (`ring/extension.rs`), the record of a folder's starts (`control/recovery/starts.rs`), annotations in the log
 //! (`lsm/annotations.rs`), checkpoints (`data/store/checkpoint.rs`) and journals (`data/store/journal.rs`, `value/layout.rs`).
 //! Format 3 keeps out the builds of peer protocols 1 to 4. It brings trees and chunks (`value/commands/tree.rs`, `chunks.rs`), and
-//! references in the log (`lsm/batch.rs`). Format 4 keeps out the builds without peer protocol 6, so a member
-//! that has named it in a hello cannot go back. What has not changed keeps its number.
+//! references in the log (`lsm/batch.rs`). Formats 4 and 5 keep out the builds without peer protocols 6 and 7, so a member
+//! that has named one in a hello cannot go back. What has not changed keeps its number.
 //!
 //! Each place has the readers and writers of format n in a module `vn` beside it, and a `match` that chooses one.
 //!
@@ -35,7 +36,7 @@ pub struct Format(pub u32);
 
 impl Format {
     /// What this build writes. It reads this one and all before it.
-    pub const LATEST: Format = Format(4);
+    pub const LATEST: Format = Format(5);
 
     /// What this format notes where format 0 noted `zero`.
     pub const fn mark(self, zero: u32) -> u32 {

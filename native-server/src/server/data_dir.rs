@@ -49,7 +49,7 @@ const SHARD_CONVERSION_BYTES: u64 = 128 << 10;
 /// What `node` begins with in every format; the format's number ends the line.
 const HEAD: &str = "kvorum data folder, format ";
 
-/// `node` in formats 0 to 4, behind its first line.
+/// `node` in formats 0 to 5, behind its first line.
 mod v0 {
     use super::ShardIndex;
 
@@ -80,7 +80,7 @@ fn parse(bytes: &[u8]) -> Result<(Format, u64, u8, bool), String> {
     let number = std::str::from_utf8(first).ok().and_then(|line| line.trim_end().strip_prefix(HEAD));
     let number = number.filter(|number| number.bytes().all(|byte| byte.is_ascii_digit()));
     match number.and_then(|number| number.parse().ok()).map(Format) {
-        Some(format @ Format(0..=4)) => {
+        Some(format @ Format(0..=5)) => {
             let text = std::str::from_utf8(bytes).map_err(|_| damaged())?;
             let (store, shard_count, was_whole) = v0::parse(text.lines().skip(1)).ok_or_else(damaged)?;
             Ok((format, store, shard_count, was_whole))
@@ -337,7 +337,7 @@ mod tests {
         let first = DataDir::open(dir.path(), 2, 7).unwrap();
         assert!(first.is_new);
         let node = std::fs::read_to_string(dir.path().join("node")).unwrap();
-        assert_eq!(node, "kvorum data folder, format 4\nstore 0000000000000007\nshards 2\n");
+        assert_eq!(node, "kvorum data folder, format 5\nstore 0000000000000007\nshards 2\n");
         let second = DataDir::open(dir.path(), 2, 8);
         assert!(second.unwrap_err().contains("another server runs"));
         drop(first);
