@@ -25,9 +25,9 @@ RECORD :=
 KIND :=
 CRATE := core
 # The last released commit, from whose server `make test-long` upgrades.
-RELEASED := 44d1c2f9
+RELEASED := fc82cd02
 # The release before that, whose nodes this build refuses.
-OLDER := d03cecc8
+OLDER := 44d1c2f9
 UNOPTIMIZED := --config profile.wasm-dev.opt-level=0 --profile wasm-dev
 
 .PHONY: help

@@ -41,7 +41,7 @@ pub type KeyCounts = BTreeMap<KeyspaceId, KeyCount>;
 
 /// Whether the members tell each other their subscribers, scripts and keys. Sentinel ports are told in any mode.
 pub fn is_one_server(view: &ClusterView) -> bool {
-    view.extension.settings.standalone && view.allows_protocol_6() && view.topology.members.len() > 1
+    view.extension.settings.standalone && view.topology.members.len() > 1
 }
 
 /// Whether a member is neither down nor out of this node's reach.

@@ -44,15 +44,17 @@ pub fn select(word: &[u8], view: Option<&ClusterView>) -> Result<KeyspaceId, Com
 }
 
 /// The call that `KEYS`, `SCAN` or `DBSIZE` is in a script or a transaction.
-pub fn listing_call(args: Args<'_>) -> Option<Call> {
+pub(super) fn listing_call(args: Args<'_>) -> Option<Call> {
     let name = [".keys", ".scan", ".dbsize"].into_iter().find(|name| is(args.get(0), &name[1..]))?;
     Some(Call::new(Definition::named(name.as_bytes())?, args.from(1).iter()))
 }
 
-/// The call that `FLUSHDB` or `RANDOMKEY` is in a script. Nodes of protocol 5 have neither.
-pub fn gated_call(args: Args<'_>) -> Option<Call> {
+/// The call that a command about all keys is in a script, which also takes `FLUSHDB` and `RANDOMKEY`.
+pub fn script_call(args: Args<'_>) -> Option<Call> {
     let names = [("flushdb", ".flush"), ("randomkey", ".randomkey")];
-    let (_, name) = names.into_iter().find(|(command, _)| is(args.get(0), command))?;
+    let Some((_, name)) = names.into_iter().find(|(command, _)| is(args.get(0), command)) else {
+        return listing_call(args);
+    };
     Some(Call::new(Definition::named(name.as_bytes())?, args.from(1).iter()))
 }
 
@@ -64,21 +66,21 @@ pub fn route_all_keys(
     view: Option<&ClusterView>,
 ) -> Result<Route, CommandError> {
     let view = view.ok_or_else(no_member)?;
-    let (partitions, has_calls) = (partitions_of(view, keyspace), has_calls(view, keyspace));
+    let (partitions, is_single) = (partitions_of(view, keyspace), view.extension.is_single(keyspace));
     let (walk, call) = match command {
         AllKeys::Scan => (scan(args, view, keyspace)?, None),
         AllKeys::DbSize => {
             let (next, end) = (partitions.start.into(), partitions.end.into());
-            let call = view.extension.is_single(keyspace).then(|| Call::of(".dbsize", &[]));
+            let call = is_single.then(|| Call::of(".dbsize", &[]));
             (TaskKind::Count { next, end, divisor: 1, sum: 0 }, call)
         }
         AllKeys::Keys => {
             let (walk, pattern) = (Walk::new(partitions), Bytes::copy_from_slice(args.get(1)));
-            let call = has_calls.then(|| Call::of(".fewkeys", &[&pattern]));
+            let call = is_single.then(|| Call::of(".fewkeys", &[&pattern]));
             (TaskKind::Keys { walk, pattern, found: Vec::new(), bytes: 0 }, call)
         }
         AllKeys::RandomKey(dice) => {
-            let call = has_calls.then(|| Call::of(".randomkey", &[&dice.to_le_bytes()]));
+            let call = is_single.then(|| Call::of(".randomkey", &[&dice.to_le_bytes()]));
             (TaskKind::Random(RandomWalk::new(partitions, dice)), call)
         }
         AllKeys::CountInSlot => (count_in_slot(args, view.topology.partition_count())?, None),
@@ -98,24 +100,19 @@ fn partitions_of(view: &ClusterView, keyspace: KeyspaceId) -> Range<u16> {
     if view.extension.is_single(keyspace) { own..own + 1 } else { 0..view.topology.partition_count() }
 }
 
-/// Whether a keyspace takes the calls that came with protocol 6.
-fn has_calls(view: &ClusterView, keyspace: KeyspaceId) -> bool {
-    view.extension.is_single(keyspace) && view.allows_protocol_6()
-}
-
 /// Empties one keyspace, or all.
 fn flush(args: Args<'_>, view: &ClusterView, only: Option<KeyspaceId>) -> Result<Box<Task>, CommandError> {
     let option = args.get(1);
     if args.len() > 2 || (args.len() == 2 && !is(option, "async") && !is(option, "sync")) {
         return Err(syntax());
     }
-    if only.is_some_and(|keyspace| has_calls(view, keyspace)) {
+    if only.is_some_and(|keyspace| view.extension.is_single(keyspace)) {
         return Ok(Task::of_step(OneStep::of(Call::of(".flush", &[]).into())));
     }
     let (mut steps, mut walks) = (Vec::new(), Vec::new());
     let all = view.topology.keyspaces.iter().rev().map(|it| it.id).filter(|_| only.is_none());
     for keyspace in all.chain(only) {
-        match has_calls(view, keyspace) {
+        match view.extension.is_single(keyspace) {
             true => steps.push(keyspace),
             false => walks.push((keyspace, Walk::with_expired(partitions_of(view, keyspace)))),
         }
@@ -150,7 +147,7 @@ fn scan(args: Args<'_>, view: &ClusterView, keyspace: KeyspaceId) -> Result<Task
     }
     let mut walk = ScanWalk::new(at, partition_count, count.min(10_000) as u32);
     if view.extension.is_single(keyspace) {
-        walk = walk.within(view.partition_of(keyspace, b""), view.allows_protocol_6());
+        walk = walk.within(view.partition_of(keyspace, b""));
     }
     Ok(TaskKind::Scan { walk, pattern, kind, found: Vec::new() })
 }

@@ -35,7 +35,7 @@ pub use error::{
     CommandError, err, integer, is, no_member, not_in_transaction, syntax, unknown_command,
     unknown_subcommand, wrong_arity,
 };
-pub use keyspace::{AllKeys, gated_call, listing_call, route_all_keys, select};
+pub use keyspace::{AllKeys, route_all_keys, script_call, select};
 pub use lanes::{Batch, Finished, Lanes, Rest, Start, Work};
 pub use publication::{Publication, begin_answer};
 pub use queue::Queued;

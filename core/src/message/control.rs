@@ -198,8 +198,7 @@ pub enum Word {
     },
     /// An operator accepts that acknowledged writes may be lost. Repeated until the topology shows it.
     AcceptLoss,
-    /// I am a learner, and behind in none of the journals that move to me. Repeated while that holds. It needs
-    /// protocol 6.
+    /// I am a learner, and behind in none of the journals that move to me. Repeated while that holds.
     CaughtUp {
         /// Of the speaker's topology.
         epoch: Epoch,

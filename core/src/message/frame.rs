@@ -26,7 +26,7 @@ pub struct Protocols {
 
 impl Protocols {
     /// What this build speaks.
-    pub const ALL: Protocols = Protocols { oldest: 5, newest: 6 };
+    pub const ALL: Protocols = Protocols { oldest: 6, newest: 7 };
 
     /// What the hello of a node says, whose build speaks up to `newest`. It leaves out the protocols that its
     /// cluster has left behind. A connection lasts only while this has one in [common](Protocols::common)

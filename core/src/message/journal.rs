@@ -45,7 +45,7 @@ pub enum Message {
     Request(Box<Request>),
     /// To a leader: decide steps up to this index, empty ones if need be.
     Nudge { through: u64 },
-    /// To an owner: run these outside a step. Answered as [`Message::Request`] is. Protocol 5 takes only one.
+    /// To an owner: run these outside a step. Answered as [`Message::Request`] is.
     Read(Vec<Transaction>),
     /// To an owner: list these keys. Answered by [`Message::Keys`] or [`Message::Declined`].
     List(KeyRange),
@@ -79,7 +79,7 @@ pub enum Message {
 
     /// Send the steps after `from`. With a `cursor`, send the records from that record key on instead. Send
     /// nothing if the records have more than `bytes_max` bytes. The page is to have about `page_bytes`, which
-    /// protocol 5 cannot say.
+    /// protocol 6 may leave out.
     Fetch { from: StepId, cursor: Option<Bytes>, bytes_max: u64, page_bytes: Option<u32> },
     /// To [`Message::Fetch`]. The source's history comes with all pages but those of steps.
     Page(Box<Page>, History),
@@ -101,8 +101,8 @@ pub enum Message {
     HeartbeatAck { missing: Vec<Awaited>, busy_ms: u32 },
     /// Part of a large message of `total` bytes. The operation names that message.
     Chunk { offset: u32, total: u32, bytes: Bytes },
-    /// To [`Message::Chunk`]: it has all bytes before this offset. From protocol 6 on it tells the time of
-    /// its monotonic clock.
+    /// To [`Message::Chunk`]: it has all bytes before this offset. It tells the time of its monotonic clock,
+    /// which protocol 6 may leave out.
     ChunkAck { through: u32, at: Option<Micros> },
 
     /// To an owner: tell me for a while when the key of this hash changes and is of that type.

@@ -127,12 +127,12 @@ impl ClusterView {
         }
     }
 
-    /// Whether this node may produce what is new in peer protocol 6: a message, a note, a field, a kind of
+    /// Whether this node may produce what is new in peer protocol 7: a message, a note, a field, a kind of
     /// step or record, or a new meaning of a command. It must understand all that whatever this says, because
     /// another member may have the later view.
     #[inline]
-    pub fn allows_protocol_6(&self) -> bool {
-        self.extension.allows_protocol_6()
+    pub fn allows_protocol_7(&self) -> bool {
+        self.extension.allows_protocol_7()
     }
 
     /// Whether this node is copying the journals of a partition that moves to it, and has no vote there yet.

@@ -17,7 +17,7 @@ use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader,
 use alloc::vec::Vec;
 
 /// The first peer protocol whose members read an [`Extension`].
-pub const EXTENSION_PROTOCOL: u16 = 4;
+const EXTENSION_PROTOCOL: u16 = 4;
 
 /// The part of a decision that is not in the [`Topology`]. It is empty in what a cluster of format 0 or 1 has decided.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -64,7 +64,7 @@ pub struct Extension {
     /// What the operator has set beyond the keyspaces.
     pub settings: Settings,
     /// The members that partitions move to are still *learners*: they copy the journals, and no quorum of a
-    /// journal counts on them. It needs peer protocol 6.
+    /// journal counts on them.
     pub is_learning: bool,
 }
 
@@ -85,10 +85,10 @@ impl Extension {
         self.protocol >= EXTENSION_PROTOCOL
     }
 
-    /// Whether the gate is open: every member understands peer protocol 6, and older nodes are refused.
+    /// Whether the gate is open: every member understands peer protocol 7, and older nodes are refused.
     #[inline]
-    pub fn allows_protocol_6(&self) -> bool {
-        self.protocol >= 6
+    pub fn allows_protocol_7(&self) -> bool {
+        self.protocol >= 7
     }
 
     /// The members that vote on what follows `topology`. Without a list the formula of the released formats holds, because a

@@ -30,7 +30,7 @@ pub use cluster_view::{
     CLOCK_TOLERANCE_MS, ClusterView, Comparison, Conflict, ConflictKind, Folder, wall_offset_ms,
 };
 #[doc(hidden)]
-pub use extension::{EXTENSION_PROTOCOL, Extension, PutBack};
+pub use extension::{Extension, PutBack};
 #[doc(hidden)]
 pub use placement::{Placement, TOKEN_COUNT_DEFAULT, TOKEN_COUNT_MAX};
 pub use report::Report;

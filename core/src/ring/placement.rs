@@ -28,7 +28,7 @@ pub enum Placement {
     /// Each member gets an even share, and as few copies move as that takes.
     #[default]
     Balanced,
-    /// Consistent hashing with so many tokens for each member. It needs peer protocol 6.
+    /// Consistent hashing with so many tokens for each member.
     Ring(NonZeroU16),
 }
 

@@ -4,7 +4,7 @@
 //!  ├ flags u8 ┼ keyspace events u16 ┼ count ┼ limits … ┼ [random u16] ┼ [tokens u16] ┤
 //!  flags:   1 for standalone, 2 if the tokens of a ring follow
 //!  limits:  ├ keyspace u8 ┼ bytes varint ┼ lifetime varint ┤
-//!  random:  a bit for each keyspace that evicts at random. It is left out if 0 and last, as protocol 5 needs.
+//!  random:  a bit for each keyspace that evicts at random. It is left out if 0 and last, as in format 3.
 //! ```
 
 use super::placement::{Placement, TOKEN_COUNT_MAX};
@@ -46,7 +46,7 @@ pub enum EvictionPolicy {
     /// The key that expires soonest.
     #[default]
     Soonest,
-    /// Any key, whatever its lifetime. It needs peer protocol 6.
+    /// Any key, whatever its lifetime.
     Random,
 }
 

@@ -45,7 +45,7 @@ pub struct Script {
     pub text: Bytes,
     /// For the interpreter: for whom, and with which arguments.
     pub words: Vec<Bytes>,
-    /// It is refused any write, so it runs without a step. It is encoded with its text. Since protocol 6.
+    /// It is refused any write, so it runs without a step. It is encoded with its text.
     pub only_reads: bool,
 }
 

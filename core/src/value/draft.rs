@@ -122,7 +122,7 @@ pub enum Stop {
     Skipped,
     /// It would take its keyspace above its size, and too little can be evicted.
     KeyspaceFull,
-    /// It is a read whose answer was lost, and was too large to be stored with its step. Since protocol 6.
+    /// It is a read whose answer was lost, and was too large to be stored with its step.
     AnswerLost,
 }
 
@@ -293,8 +293,6 @@ pub struct Draft<'a> {
     pub has_all_keys: bool,
     /// Set by a proposer. Elsewhere a flush is [`Stop::NeedsStep`].
     pub flushing: Option<Flushing>,
-    /// See [`crate::ring::ClusterView::allows_protocol_6`].
-    pub allows_protocol_6: bool,
     /// Whether it runs outside a step.
     pub only_reads: bool,
     /// Set by [`super::Transaction::try_out`].
@@ -334,7 +332,6 @@ impl<'a> Draft<'a> {
             votes_needed: 0,
             has_all_keys: false,
             flushing: None,
-            allows_protocol_6: false,
             only_reads: false,
             is_trial: false,
             sabotage: Sabotage::NONE,

@@ -181,9 +181,7 @@ pub fn runs_of(start: u64, bytes: &[u8]) -> impl Iterator<Item = (String, &[u8])
 /// to 16 MiB as one value.
 pub fn sparse_entry(admin: &Admin, keyspace: KeyspaceId, entry: &Entry) -> Option<Entry> {
     let length = entry.value.len();
-    let takes_parts =
-        || admin.is_strong(keyspace) && admin.shared.view().is_some_and(|view| view.allows_protocol_6());
-    if length < SPARSE_BYTES_MIN || is_oversized(length as u64) || !takes_parts() {
+    if length < SPARSE_BYTES_MIN || is_oversized(length as u64) || !admin.is_strong(keyspace) {
         return None;
     }
     let count_max = length / CHUNK_BYTES / 4;

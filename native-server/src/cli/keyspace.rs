@@ -185,9 +185,6 @@ fn change(path: &str, settings: &Settings, admin: &AdminOptions) -> Result<Strin
     if answer.status == 404 && answer.code().is_none() {
         return Err(OLDER.into());
     }
-    if answer.status == 400 && answer.problem().contains("unknown field `evict`") {
-        return Err("the node runs a version without --evict: finish the upgrade of the cluster".into());
-    }
     // What is in the way and passes is said, and waited for.
     if answer.status != 503 {
         let plan: Plan = answer.read()?;

@@ -154,12 +154,11 @@ fn check_cluster(
         let is_known = status.databases.iter().any(|known| known.id == id.0);
         let stays = status.caches.contains_key(&id.0) || (is_known && holds_keys()?);
         if !stays {
-            let mut path = format!("/keyspace?number={}&bytes_max={bytes_max}&ttl_max_ms={ttl_max_ms}", id.0);
-            // A cluster that is not upgraded yet takes no policy. `unset_settings` then names it.
-            if status.protocol >= Some(6) {
-                path += &format!("&evict={}", evict.name());
-            }
-            limits.push(path);
+            let evict = evict.name();
+            limits.push(format!(
+                "/keyspace?number={}&bytes_max={bytes_max}&ttl_max_ms={ttl_max_ms}&evict={evict}",
+                id.0
+            ));
         }
     }
     for keyspace in status.databases.iter().map(|known| known.id).filter(|_| !overwrites) {

@@ -51,7 +51,6 @@ pub fn plan(
         is_read_only: only_reads || script.is_read_only()?,
         protocol: session.protocol,
         user,
-        has_protocol_6: node.view().is_some_and(|view| view.allows_protocol_6()),
     };
     let call =
         call.with(args.from(3).iter().take(keys).map(Bytes::copy_from_slice).collect(), args.from(3 + keys));

@@ -31,11 +31,11 @@ pub enum Note {
     Proof(Option<Proof>),
     /// For the receiver's subscribers.
     Broadcast(Broadcast),
-    /// Since protocol 6: asks for [`Note::Confirmed`] with this number.
+    /// Asks for [`Note::Confirmed`] with this number.
     Confirm(u64),
     /// The answer to that: the sender has taken in all notes before the question.
     Confirmed(u64),
-    /// Since protocol 6: a part of the sender's state.
+    /// A part of the sender's state.
     State(StateUpdate),
     /// The sender has dropped such parts, because it did not know the receiver as a member. It wants the whole state.
     StateMissed,

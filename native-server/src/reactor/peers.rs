@@ -295,7 +295,7 @@ impl Peers {
 
     /// The node stops: asks the members to confirm this thread's broadcasts. Returns whether all have that can.
     pub fn confirm_broadcasts(&mut self, cx: &Context<'_>) -> bool {
-        let Some(view) = cx.view.as_deref().filter(|view| view.allows_protocol_6()) else { return true };
+        let Some(view) = cx.view.as_deref() else { return true };
         let (now, mut is_done) = (cx.now.mono, true);
         for id in others(view).map(|member| member.id) {
             if !self.bulk.to(id).is_none_or(Link::has_confirmed_broadcasts) {

@@ -75,7 +75,7 @@ impl StateSender {
             || ticket != self.ticket
             || self.check_at <= cx.now.mono
             || cx.shared.settings.channels.has_changes();
-        let view = cx.view.as_deref().filter(|view| is_due && view.allows_protocol_6());
+        let view = cx.view.as_deref().filter(|_| is_due);
         view.map(|view| self.send(cx, view, links, ticket)).is_some()
     }
 

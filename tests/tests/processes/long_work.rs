@@ -2,7 +2,7 @@
 
 use crate::journals::{client, converse, select};
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, binary, complaint, kvorum};
+use kvorum_tests::node::{Node, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
@@ -77,7 +77,7 @@ fn a_long_script_holds_up_only_the_writes_of_its_journal_and_is_taken_back_at_it
 }
 
 /// Runs an endless script through one node of `--mode redis` with default settings, and a write through another.
-pub fn assert_endless_script_ends(cluster: &Cluster, script_node: usize, writer_node: usize) {
+fn assert_endless_script_ends(cluster: &Cluster, script_node: usize, writer_node: usize) {
     // The longest wait of a request is two minutes.
     let connect = |at: usize| Client::connect(cluster[at].listen, 3 * PATIENCE).unwrap();
     let (mut slow, mut writer, before) =
@@ -92,11 +92,8 @@ pub fn assert_endless_script_ends(cluster: &Cluster, script_node: usize, writer_
     let answer = slow.receive().unwrap();
     assert!(answer.error().contains("not done: it took more than 20000 ms"), "{answer:?}");
     converse(&mut writer, "GET k => whole");
-    // The last release waits for 30 s at most, which a busy machine can need for that much CPU time.
-    if cluster[writer_node].binary == binary() || !written.error().starts_with("INDOUBT") {
-        assert_eq!(written, Reply::Integer(1));
-        converse(&mut writer, "GET count => 1");
-    }
+    assert_eq!(written, Reply::Integer(1));
+    converse(&mut writer, "GET count => 1");
 }
 
 // Tier: long

@@ -5,7 +5,7 @@
 
 mod channel;
 mod commands;
-mod endless;
+mod protocol_5;
 mod queue;
 mod rolling;
 mod writers;
@@ -18,6 +18,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use std::ops::Range;
 use std::os::unix::net::UnixDatagram;
+use std::path::PathBuf;
 use std::time::Duration;
 use writers::{AVAILABLE, STRONG, Writers};
 
@@ -28,16 +29,22 @@ const OLDER: &str = "KVORUM_OLDER_BIN";
 
 const AWAY_MAX: Duration = Duration::from_secs(2);
 
-/// A cluster of the released server that the variable names.
-fn start_released(variable: &str, count: usize, flags: &[&str]) -> Option<Cluster> {
-    let Some(released) = std::env::var_os(variable) else {
+/// The released server that the variable names.
+fn released(variable: &str) -> Option<PathBuf> {
+    let binary = std::env::var_os(variable).map(PathBuf::from);
+    if binary.is_none() {
         say(format!("SKIPPED: {variable} names no released server; `make released-server` builds one"));
-        return None;
-    };
+    }
+    binary
+}
+
+/// A cluster of that server.
+fn start_released(variable: &str, count: usize, flags: &[&str]) -> Option<Cluster> {
+    let released = released(variable)?;
     let mut cluster = Cluster::empty();
     for index in 0..count {
         let node = cluster.add(&[&["--partitions", "64"], flags].concat());
-        node.binary = released.clone().into();
+        node.binary.clone_from(&released);
         if variable == OLDER {
             // A request that has no quorum then holds its writer up for less than a second.
             node.request_time_ms = None;
@@ -81,7 +88,7 @@ fn wait_status_line(node: &Node, line: &str) {
 }
 
 fn wait_gate_open(nodes: &[Node]) {
-    nodes.iter().for_each(|node| wait_status_line(node, "format 4, protocol 6"));
+    nodes.iter().for_each(|node| wait_status_line(node, "format 5, protocol 7"));
 }
 
 /// Waits until all nodes serve again, ends the load, and reads everything through each node.

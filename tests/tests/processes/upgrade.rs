@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// The hello of a node without a cluster, as a released commit writes it. That of protocol 1 has no `newest`.
 pub fn released_hello(name: &str, store: u64, newest: Option<u8>) -> Vec<u8> {
-    let (oldest, lineage_and_member) = ([if newest == Some(5) { 5 } else { 1 }, 0], [0; 12]);
+    let (oldest, lineage_and_member) = ([if newest >= Some(5) { 5 } else { 1 }, 0], [0; 12]);
     let newest = newest.map_or(Vec::new(), |newest| vec![newest, 0]);
     let name = [&[name.len() as u8], name.as_bytes()].concat();
     frame(&[&b"KVOR"[..], &oldest, &lineage_and_member, &store.to_le_bytes(), &name, &newest].concat())
@@ -36,26 +36,27 @@ pub fn say_to(node: &Node, bytes: &[u8]) -> TcpStream {
 
 #[test]
 fn the_hello_of_each_released_commit_is_refused_in_words() {
-    let cluster = Cluster::start(1, &["--partitions", "64", "--peer-protocol", "3"]);
+    let cluster = Cluster::start(1, &["--partitions", "64", "--peer-protocol", "5"]);
     for (name, newest, spoken) in [
         ("4253a3f", None, "1"),
         ("8a31f71", Some(3), "1 to 3"),
         ("d03cecc8", Some(4), "1 to 4"),
         ("44d1c2f9", Some(5), "5"),
+        ("fc82cd02", Some(6), "5 to 6"),
     ] {
         let mut answer = Vec::new();
         say_to(&cluster[0], &released_hello(name, 9, newest)).read_to_end(&mut answer).unwrap();
         // Only a hello, from which the older node makes its own refusal. Each of them reads the first number.
         let (hello, used) = split_frame(&answer).unwrap().unwrap();
-        assert_eq!((&hello.payload[..6], used), (&b"KVOR\x06\x00"[..], answer.len()));
+        assert_eq!((&hello.payload[..6], used), (&b"KVOR\x07\x00"[..], answer.len()));
         let words = format!(
-            "'{name}' runs an older kvorum, which cannot work with this one (peer protocol {spoken}, here 6)"
+            "'{name}' runs an older kvorum, which cannot work with this one (peer protocol {spoken}, here 7)"
         );
         until_true(PATIENCE, &words, || cluster[0].log().contains(&words));
     }
 }
 
-/// Answers at the peer port of a stopped member as commit d03cecc8 would on its folder, until it is dropped.
+/// Answers at the peer port of a stopped member as commit 44d1c2f9 would on its folder, until it is dropped.
 struct OlderMember(Arc<AtomicBool>, Option<std::thread::JoinHandle<()>>);
 
 impl OlderMember {
@@ -63,7 +64,7 @@ impl OlderMember {
         node.terminate();
         let text = std::fs::read_to_string(node.data.join("node")).unwrap();
         let store = text.lines().find_map(|line| line.strip_prefix("store ")).unwrap();
-        let hello = released_hello(&node.name, u64::from_str_radix(store, 16).unwrap(), Some(4));
+        let hello = released_hello(&node.name, u64::from_str_radix(store, 16).unwrap(), Some(5));
         let (listener, is_over) = (TcpListener::bind(node.peer).unwrap(), Arc::new(AtomicBool::new(false)));
         listener.set_nonblocking(true).unwrap();
         let flag = is_over.clone();
@@ -126,7 +127,7 @@ fn a_node_that_must_be_refilled_is_ready_while_older_members_wait_for_their_turn
 #[test]
 fn a_node_of_the_next_protocol_is_taken_and_what_only_it_knows_is_passed_over() {
     let cluster = Cluster::start(1, &["--partitions", "64"]);
-    let (protocols, mut hello) = (Protocols { oldest: 6, newest: 7 }, Vec::new());
+    let (protocols, mut hello) = (Protocols { oldest: 7, newest: 8 }, Vec::new());
     Hello { protocols, lineage: 0, member: None, name: "next".into(), store: 9 }.encode(&mut hello);
     hello.extend_from_slice(b"more");
     let (own, mut question) = (TcpListener::bind(free_address()).unwrap(), Vec::new());
@@ -143,5 +144,5 @@ fn a_node_of_the_next_protocol_is_taken_and_what_only_it_knows_is_passed_over() 
 fn a_new_cluster_shows_its_format_and_protocol() {
     let cluster = Cluster::lone(&[]);
     let printed = String::from_utf8(kvorum(&["status", "--admin", &cluster[0].url()]).stdout).unwrap();
-    assert!(printed.lines().any(|line| line == "format 4, protocol 6"), "{printed}");
+    assert!(printed.lines().any(|line| line == "format 5, protocol 7"), "{printed}");
 }

@@ -107,9 +107,9 @@ impl ScanWalk {
     }
 
     /// The same in a single keyspace, which lies in `own`.
-    pub fn within(self, own: PartitionId, has_short_cursor: bool) -> ScanWalk {
+    pub fn within(self, own: PartitionId) -> ScanWalk {
         let at = self.at.and_then(|place| hash_at(place, own)).map(|hash| (own, hash));
-        ScanWalk { at, partition_count: own.0 + 1, has_short_cursor, ..self }
+        ScanWalk { at, partition_count: own.0 + 1, has_short_cursor: true, ..self }
     }
 
     /// The same, through as many partitions as there are: a few keys come all at once.

@@ -195,7 +195,6 @@ impl Requests<'_> {
     /// Whether the settings of a keyspace can change now.
     pub(super) fn can_alter_keyspace(&self, topology: &Topology, request: &KeyspaceRequest) -> bool {
         !request.is_done(topology, self.extension)
-            && !request.awaits_gate(self.extension)
             && request.obstacle(topology, |id| self.is_down(id)).is_none()
     }
     /// Whether a member that was away is back and knows what has become of it.

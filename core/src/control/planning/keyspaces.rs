@@ -3,7 +3,7 @@
 
 use super::departure::{self, Obstacle};
 use crate::base::MemberId;
-use crate::ring::{CacheLimits, ClusterView, EvictionPolicy, Extension, Keyspace, Liveness, Mode, Topology};
+use crate::ring::{CacheLimits, ClusterView, Extension, Keyspace, Liveness, Mode, Topology};
 use crate::version::Resolve;
 use alloc::format;
 
@@ -28,11 +28,6 @@ impl KeyspaceRequest {
     pub fn is_done(&self, topology: &Topology, extension: &Extension) -> bool {
         topology.keyspace(self.keyspace.id) == Some(&self.keyspace)
             && extension.settings.limits_of(self.keyspace.id) == self.limits
-    }
-
-    /// Whether a member may still run a release that cannot read these settings.
-    pub(super) fn awaits_gate(&self, extension: &Extension) -> bool {
-        self.limits.evict == EvictionPolicy::Random && !extension.allows_protocol_6()
     }
 
     /// What is in the way of it.
@@ -105,11 +100,6 @@ impl KeyspaceRequest {
         let is_down = |id| view.liveness_of(id) == Liveness::Down;
         if self.is_done(&view.topology, &view.extension) {
             return Ok(());
-        }
-        if self.awaits_gate(&view.extension) {
-            let why = "--evict random needs all members to run this version: finish the upgrade of the \
-                       cluster; `kvorum status` names the members that it waits for";
-            return Err(Obstacle { why: why.into(), is_passing: false });
         }
         match self.obstacle(&view.topology, is_down) {
             Some(lasting) if !lasting.is_passing => Err(lasting),

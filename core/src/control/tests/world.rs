@@ -6,10 +6,10 @@ use crate::base::{BTreeMap, BTreeSet};
 use crate::base::{Epoch, Kept, MemberId, Micros, Now, PartitionId, Random, Reader, Sabotage};
 use crate::control::{
     Birth, Config, Control, Departure, Destination, Greeted, Input, KeyspaceRequest, Leave, Notice, Output,
-    Start,
+    SLOT_TOPOLOGY, Start,
 };
 use crate::message::{ControlMessage, Protocols, Word};
-use crate::ring::{ClusterView, Durability, Liveness, Mode, Report, View};
+use crate::ring::{ClusterView, Durability, Extension, Liveness, Mode, Report, Topology, View};
 use crate::sim::{ControlChecker, Violation};
 use crate::version::Resolve;
 use alloc::collections::VecDeque;
@@ -211,6 +211,17 @@ impl World {
     pub fn put_into_format_1(&mut self, index: usize) {
         let kept = &mut self.nodes[index].kept;
         *kept = Control::keeping(&Control::topology_kept(kept).unwrap());
+        self.checker = ControlChecker::default(); // The same epoch has other bytes now.
+    }
+
+    /// Rewrites the topology of a stopped node as a cluster of an earlier peer protocol has decided it.
+    pub fn put_into_protocol(&mut self, index: usize, protocol: u16) {
+        let kept = &mut self.nodes[index].kept[usize::from(SLOT_TOPOLOGY)];
+        let (topology, extension) =
+            Topology::decode_extended(&mut Reader::new(kept.as_ref().unwrap())).unwrap();
+        let mut bytes = Vec::new();
+        topology.encode_extended(&Extension { protocol, ..extension }, &mut bytes);
+        *kept = Some(bytes.into());
         self.checker = ControlChecker::default(); // The same epoch has other bytes now.
     }
 
@@ -493,7 +504,7 @@ impl World {
                 }
                 // A node connects to each member that is new to it. Only a closed gate needs to hear that.
                 let before = self.nodes[index].view.replace(view.clone());
-                if view.allows_protocol_6() {
+                if view.allows_protocol_7() {
                     return;
                 }
                 let has =

@@ -42,11 +42,8 @@ fn fifty_reads_take_one_round_trip_and_no_step() {
     assert_eq!(ask(&mut world, owners[1], batch()), (expected.clone(), 2));
     assert_eq!(step_count(&mut world), 1);
 
-    assert_eq!(ask(&mut world, other, batch()).0, expected);
-    assert_eq!(step_count(&mut world), 2, "protocol 5 forwards a batch only as a step");
-    world.set_protocol(6);
     assert_eq!(ask(&mut world, other, batch()), (expected, 4), "one more trip leads to an owner");
-    assert_eq!(step_count(&mut world), 2);
+    assert_eq!(step_count(&mut world), 1);
 }
 
 #[test]
@@ -103,7 +100,6 @@ fn a_read_that_has_waited_behind_others_is_answered_also_if_it_needs_a_step() {
 #[test]
 fn large_reads_between_writes_share_a_step_and_only_they_fail_if_its_answer_is_lost() {
     let mut world = World::strong(4, 3);
-    world.set_protocol(6);
     let at = world.place("k").1[1];
     ask(&mut world, at, call("setrange k 99999 x"));
     let batch =

@@ -8,8 +8,9 @@ use crate::data::{
     Config, Expiry, Feed, Input, Op, Output, Reply, Request, RequestId, Shard, ToControl, Work, WorkDone,
 };
 use crate::lsm::{BlockCache, Purpose};
+use crate::message::Protocols;
 use crate::message::{Ballot, DataMessage};
-use crate::ring::{ClusterView, EXTENSION_PROTOCOL, Extension};
+use crate::ring::{ClusterView, Extension};
 use crate::ring::{Keyspace, Liveness, PartitionState, Report, Topology, View, fixture};
 use crate::storage::MemoryDisk;
 use crate::value::{Held, Kind, Meter, Version};
@@ -126,7 +127,7 @@ impl World {
             paused_until: BTreeMap::new(),
             replies: BTreeMap::new(),
             next_request: 0,
-            protocol: EXTENSION_PROTOCOL,
+            protocol: Protocols::ALL.newest,
             wants_feed: false,
             feed: Vec::new(),
             reports: Vec::new(),
@@ -194,7 +195,7 @@ impl World {
     }
     /// Whether the members have switched to journals.
     pub fn set_journals(&mut self, has_journals: bool) {
-        self.set_protocol(if has_journals { EXTENSION_PROTOCOL } else { 0 });
+        self.set_protocol(if has_journals { Protocols::ALL.newest } else { 0 });
     }
 
     pub fn set_protocol(&mut self, protocol: u16) {

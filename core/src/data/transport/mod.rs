@@ -388,8 +388,7 @@ impl Transport {
         self.note_large_work(through);
         self.tick_soon();
         let id = JournalId { partition, keyspace: packet.keyspace };
-        let at = self.view().allows_protocol_6().then_some(now);
-        self.send_at_once(from, id, packet.op, Message::ChunkAck { through: through as u32, at });
+        self.send_at_once(from, id, packet.op, Message::ChunkAck { through: through as u32, at: Some(now) });
         whole
     }
 

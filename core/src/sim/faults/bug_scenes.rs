@@ -4,9 +4,8 @@
 use super::hazards::Hazard;
 use super::nemesis::{Aim, aimed_script, usual_script};
 use crate::base::{Bug, Micros, Sabotage};
-use crate::message::Protocols;
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, Habit, Line, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, Habit, Script, Strain};
 use crate::sim::verdict::checker_of;
 use crate::version::Resolve;
 use alloc::vec::Vec;
@@ -49,15 +48,6 @@ fn without_catching_up(mut script: Script) -> Script {
     script
 }
 
-/// All nodes stay at the protocol before learners. A learner has nearly always got the steps that it would inherit.
-fn without_learners(options: &Options, mut script: Script) -> Script {
-    for node in (0..options.node_count()).map(NodeIndex) {
-        let action = Action::Strain(Strain::Protocol(node, Protocols::ALL.oldest));
-        script.lines.insert(0, Line { at: Micros(0), action });
-    }
-    script
-}
-
 pub(super) fn script_for(bug: Bug, options: &Options) -> Script {
     let with_habit = |habit| {
         let mut script = usual_script(options);
@@ -70,7 +60,6 @@ pub(super) fn script_for(bug: Bug, options: &Options) -> Script {
         _ if let Some((hazard, ..)) = Hazard::of(bug) => hazard.script(options),
         Bug::TornMiddleSkipped => aimed_script(options, Some(Aim::Rot)),
         Bug::PromiseNotSynced | Bug::ProposerPrefersOwn => aimed_script(options, Some(Aim::Blink)),
-        Bug::VotesNotInherited => without_learners(options, usual_script(options)),
         Bug::HintsLeftBehind => aimed_script(options, Some(Aim::Fallback)),
         Bug::SiblingBoundIgnored => with_habit(Habit::Stubborn),
         Bug::AbandonedPutRestamped | Bug::WaitingPutTakenForNew => with_habit(Habit::Hasty),

@@ -51,12 +51,10 @@ fn with_upgrade(options: &Options, mut script: Script) -> Script {
     script
 }
 
-/// About a quarter of all seeds place partitions on the ring. Those with older builds cannot.
+/// About a quarter of all seeds place partitions on the ring. Those that begin in format 1 cannot.
 pub(super) fn with_ring(options: &Options, mut script: Script) -> Script {
     let mut random = Random::named(options.seed, "placement");
-    let has_older_builds =
-        options.upgrades || script.has(|action| matches!(action, Action::Strain(Strain::Protocol(..))));
-    if random.chance(2, 7) && !has_older_builds {
+    if random.chance(2, 7) && !options.upgrades {
         let token_count = [1, 1, 8, 128][random.below(4) as usize];
         script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Ring(token_count)) });
     }

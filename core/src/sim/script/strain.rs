@@ -5,6 +5,8 @@ use crate::message::Protocols;
 use crate::ring::TOKEN_COUNT_MAX;
 use core::fmt;
 
+/// Released scripts name this protocol.
+const SCRIPTED_PROTOCOL_MIN: u16 = 5;
 /// Most writes of a burst, and most journals of the steady clients.
 const COUNT_MAX: u32 = 10_000;
 /// Healing does not end long turns, so they must stay well below the timeouts of a node.
@@ -62,7 +64,8 @@ pub enum Strain {
     Turns(u32),
     /// The clients of single keys have this habit.
     Clients(Habit),
-    /// From its next start on, a node runs a build whose newest peer protocol is this one.
+    /// From its next start on, a node runs a build whose newest peer protocol is this one, or else the
+    /// oldest that this build speaks.
     Protocol(NodeIndex, u16),
     /// The steady clients write so many keys that do not compress, always the same ones.
     Fill(u32),
@@ -120,7 +123,7 @@ impl Strain {
             }
             ("protocol", [node, number])
                 if let Ok(number) = number.parse()
-                    && (Protocols::ALL.oldest..=Protocols::ALL.newest).contains(&number) =>
+                    && (SCRIPTED_PROTOCOL_MIN..=Protocols::ALL.newest).contains(&number) =>
             {
                 Strain::Protocol(parse_node(node)?, number)
             }

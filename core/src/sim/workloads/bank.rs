@@ -168,10 +168,10 @@ impl Banks {
         (Asked::Transfer(number, length), Op::Run(Box::new(transaction)))
     }
 
-    fn draw(&mut self, bank: usize, has_protocol_6: bool) -> (Asked, Op) {
+    fn draw(&mut self, bank: usize) -> (Asked, Op) {
         match self.random.below(10) {
-            0 if has_protocol_6 => (Asked::Read, audit_script(bank)),
-            0..3 => (Asked::Read, Op::call(read_of(bank))),
+            0 => (Asked::Read, audit_script(bank)),
+            1..3 => (Asked::Read, Op::call(read_of(bank))),
             3..5 => (Asked::Watch, Op::Get { key: key(bank, None), r: None }),
             5 => self.multi(bank, None),
             6 => {
@@ -289,9 +289,7 @@ impl Workload for Banks {
         if cx.cluster.load > 0 {
             let bank = self.random.below(BANK_COUNT as u64) as usize;
             let count = if self.random.chance(1, 4) { self.random.between(2, 6) } else { 1 };
-            let has_protocol_6 =
-                cx.cluster.hosts.iter().any(|host| host.view().is_some_and(|view| view.allows_protocol_6()));
-            let drawn = (0..count).map(|_| self.draw(bank, has_protocol_6)).collect();
+            let drawn = (0..count).map(|_| self.draw(bank)).collect();
             self.ask_bank(cx, bank, drawn);
             let pause = Micros(self.random.below(count * 4_000_000 / u64::from(cx.cluster.load) + 1));
             cx.tick_after(pause);

@@ -11,7 +11,7 @@ use crate::base::{KeyspaceId, Micros, Random};
 use crate::control::KeyspaceRequest;
 use crate::data::Reply;
 use crate::node::Input;
-use crate::ring::{ClusterView, Keyspace};
+use crate::ring::Keyspace;
 use crate::sim::checkers::Check;
 use crate::sim::checkers::serial::{Command, Finding, KEY_COUNT, Operation, Outcome, Scope, search};
 use crate::sim::cluster::{Audits, Timer};
@@ -58,10 +58,8 @@ impl Pipelines {
     }
 
     /// Draws a command, a transaction, or a transaction behind a `WATCH` and a read.
-    fn draw(&mut self, lane: u8, view: &ClusterView, only_reads: bool) -> Vec<Vec<Command>> {
-        // Before the gate a flush goes key by key.
-        let scope =
-            if self.lane_count == 1 && view.allows_protocol_6() { Scope::Database } else { Scope::Slot };
+    fn draw(&mut self, lane: u8, only_reads: bool) -> Vec<Vec<Command>> {
+        let scope = if self.lane_count == 1 { Scope::Database } else { Scope::Slot };
         let is_in_doubt =
             |it: &Operation| it.outcome == Outcome::Unknown && it.commands.iter().any(|it| it.may_write());
         let doubt_count = self.history.iter().filter(|(of, it)| *of == lane && is_in_doubt(it)).count();
@@ -98,7 +96,7 @@ impl Pipelines {
                     let lane = self.random.below(self.lane_count.into()) as u8;
                     // The keys of a single keyspace lie in different slots.
                     let prefix = if self.lane_count == 1 { "p".into() } else { format!("{{p{lane}}}") };
-                    for commands in self.draw(lane, &view, only_reads) {
+                    for commands in self.draw(lane, only_reads) {
                         let lines: Vec<_> = commands.iter().map(|command| command.text(&prefix)).collect();
                         connection.send(self.history.len() as u32, &lines, &view, &mut self.random);
                         let (is_exec, outcome) = (commands.len() > 1, Outcome::Unknown);

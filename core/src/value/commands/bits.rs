@@ -341,7 +341,7 @@ fn merged(run: &mut Run<'_, '_>, mut before: Chunks, source: &Text<'_>, operatio
 fn store(run: &mut Run<'_, '_>, chunks: Chunks, length: u64) -> Done {
     let key = run.args.get(1);
     let mut parts = chunks.iter().map(|(at, chunk)| (*at, &chunk[..chunk.len().min((length - at) as usize)]));
-    if is_oversized(length) && run.draft.allows_protocol_6 {
+    if is_oversized(length) {
         let mut text = Text::replacing(run.draft, key)?.grown_to(run, length)?;
         parts.try_for_each(|(offset, part)| text.write(run.draft, offset, part))?;
         return text.save(run);

@@ -127,10 +127,7 @@ impl<'k> Text<'k> {
 
     /// The same string with at least that length, ready for [`Text::write`].
     pub fn grown_to(self, run: &mut Run<'_, '_>, length: u64) -> Done<Text<'k>> {
-        // A node of protocol 5 takes an oversized string for damage.
-        if !run.draft.allows_protocol_6 {
-            run.check_length(length)?;
-        } else if length > STRING_BYTES_MAX + size_of::<u64>() as u64 {
+        if length > STRING_BYTES_MAX + size_of::<u64>() as u64 {
             // As in Redis, a field of `BITFIELD` may begin at the last bit.
             return Err(TOO_LONG);
         }

@@ -55,7 +55,8 @@ pub fn place_of(cursor: u64, partition_count: u16) -> Option<(PartitionId, u32)>
 
 /// Where a `SCAN` goes on from that place in a single keyspace, which lies in `own`; `None` at its end.
 ///
-/// Its cursors name partition 0. Those of protocol 5 name `own`, or an empty partition before or behind it.
+/// Its cursors name partition 0. A client may still hold one of an earlier build, which names `own`, or an
+/// empty partition before or behind it.
 pub fn hash_at((partition, hash): (PartitionId, u32), own: PartitionId) -> Option<u32> {
     match partition.cmp(&own) {
         Ordering::Less if partition.0 > 0 => Some(0),
@@ -203,9 +204,8 @@ fn scan(run: &mut Run<'_, '_>) -> Done {
         Some(hash) => query.list(run.draft, hash)?,
         None => Default::default(),
     };
-    let named = if run.draft.allows_protocol_6 { PartitionId(0) } else { own };
     run.out.push(Item::Array(2))?;
-    run.out.bulk(next.map_or(0, |hash| cursor_of(named, hash)).to_string().as_bytes())?;
+    run.out.bulk(next.map_or(0, |hash| cursor_of(PartitionId(0), hash)).to_string().as_bytes())?;
     answer(run, &found)
 }
 

@@ -37,7 +37,6 @@ struct Partition {
     version: Version,
     /// Keys that have ended by this time are hidden, but not removed.
     agreed_ms: Option<u64>,
-    allows_protocol_6: bool,
 }
 
 /// Counts the records that are read.
@@ -69,7 +68,6 @@ impl Partition {
             Draft::new(&mut records, self.totals, Time { agreed_ms: self.agreed_ms, ..Time::UNKNOWN });
         (draft.version, draft.value_bytes_max, draft.answer_bytes_max) = (self.version, 1 << 16, 1 << 18);
         (draft.has_all_keys, draft.flushing) = (true, Some(FLUSHING));
-        draft.allows_protocol_6 = self.allows_protocol_6;
         let run = |command: &Command| {
             draft.begin();
             let response = command.run(&mut draft, None);

@@ -18,7 +18,7 @@ use crate::pubsub::{Channels, Publication};
 use crate::resp::{Args, OwnedArgs, Protocol, Replies};
 use bytes::{Bytes, BytesMut};
 use kvorum_core::base::KeyspaceId;
-use kvorum_core::command::{begin_answer, gated_call, listing_call};
+use kvorum_core::command::{begin_answer, script_call};
 use kvorum_core::data::{Refusal, call_from_script};
 use kvorum_core::value::{self, Call, Draft, Interpreter, Item, Response, Stop};
 use std::sync::Arc;
@@ -38,8 +38,9 @@ const IS_READ_ONLY: u8 = 1;
 const SPEAKS_RESP3: u8 = 2;
 const IS_RESTRICTED: u8 = 4;
 const ONLY_COMPILES: u8 = 8;
+/// Always set. Without it an owner of protocol 6 refuses `SELECT`, `INFO`, `PUBSUB`, `FLUSHDB` and `RANDOMKEY`.
 const HAS_PROTOCOL_6: u8 = 16;
-/// With [`ONLY_COMPILES`]. A node of protocol 5 ignores it, and keeps a copy of the script.
+/// With [`ONLY_COMPILES`]: the client's node has kept the script.
 const IS_LOADED: u8 = 32;
 
 /// What a call of a script says beside its keys. On the wire: add, never change.
@@ -53,8 +54,6 @@ pub struct Invocation<'a> {
     pub protocol: Protocol,
     /// The name of the user whose rights its commands need, unless that has all.
     pub user: Option<&'a str>,
-    /// Whether it may use the commands that an owner of protocol 5 would refuse halfway through the script.
-    pub has_protocol_6: bool,
 }
 
 impl Invocation<'_> {
@@ -63,13 +62,11 @@ impl Invocation<'_> {
         let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
         let flags = flag(self.is_read_only, IS_READ_ONLY)
             | flag(self.protocol == Protocol::V3, SPEAKS_RESP3)
-            | flag(self.has_protocol_6, HAS_PROTOCOL_6)
+            | HAS_PROTOCOL_6
             | flag(self.user.is_some(), IS_RESTRICTED);
         let head = [&[flags], self.user.unwrap_or_default().as_bytes()].concat();
         let words = [head.into()].into_iter().chain(arguments.iter().map(Bytes::copy_from_slice));
-        // A node of protocol 5 cannot decode a script that only reads, so it gets one for a step.
-        let only_reads = self.is_read_only && self.has_protocol_6;
-        value::Script { only_reads, ..call_of(self.script, keys, words.collect()) }
+        value::Script { only_reads: self.is_read_only, ..call_of(self.script, keys, words.collect()) }
     }
 }
 
@@ -134,7 +131,6 @@ impl Lua<'_> {
             has_used_other_key: false,
             stop: None,
             lua: self,
-            has_protocol_6: flags & HAS_PROTOCOL_6 != 0,
             publications,
             published_bytes: 0,
             words: BytesMut::new(),
@@ -178,7 +174,6 @@ struct Commands<'a, 'd> {
     /// Why the transaction does nothing.
     stop: Option<Stop>,
     lua: &'a Lua<'a>,
-    has_protocol_6: bool,
     /// They go out when the step is done.
     publications: &'a mut Vec<Publication>,
     published_bytes: usize,
@@ -244,9 +239,9 @@ impl Commands<'_, '_> {
                     Item::Bulk(micros.as_bytes()),
                 ]))
             }
-            (Verb::Select, [number]) if self.has_protocol_6 => self.select(number),
-            (Verb::Info, sections) if self.has_protocol_6 => self.info(sections),
-            (Verb::PubSub, _) if self.has_protocol_6 && command.name != "pubsub|help" => {
+            (Verb::Select, [number]) => self.select(number),
+            (Verb::Info, sections) => self.info(sections),
+            (Verb::PubSub, _) if command.name != "pubsub|help" => {
                 self.count_subscribers(&Census::parse(spec, args().as_args())?)
             }
             // What a script writes has no copy before the script ends.
@@ -259,12 +254,7 @@ impl Commands<'_, '_> {
             }
             (Verb::Ping, []) => Ok(Response::of(&[Item::Status(b"PONG")])),
             (Verb::Ping | Verb::Echo, [word]) => Ok(Response::Value(Bytes::copy_from_slice(word))),
-            _ if let Some(call) = listing_call(args().as_args()) => self.call(call),
-            _ if self.has_protocol_6
-                && let Some(call) = gated_call(args().as_args()) =>
-            {
-                self.call(call)
-            }
+            _ if let Some(call) = script_call(args().as_args()) => self.call(call),
             _ => Err(err(format!(
                 "{NOT_ALLOWED}: '{}' cannot be part of a step; send it by itself",
                 spec.description_for(words.get(1).map_or(&[], |word| word)).name

@@ -4,7 +4,7 @@
 //! it must show the release's behaviour or a refusal, and released nodes must read the same result.
 
 use super::writers::{STRONG, connect};
-use crate::backup::{done, refused};
+use crate::backup::done;
 use crate::journals::{converse, shown};
 use kvorum_tests::node::{Node, PATIENCE, binary};
 use kvorum_tests::resp::Reply;
@@ -14,10 +14,10 @@ const TRIALS: &[fn(&Trial<'_>)] = &[
     a_topology_reaches_all,
     a_script_changes_all,
     a_changed_limit_holds_at_all,
-    random_eviction_waits_for_the_gate,
+    a_changed_eviction_reaches_all,
     pipelined_reads_are_answered,
-    a_flush_is_a_step_behind_the_gate,
-    scripts_select_behind_the_gate,
+    a_flush_is_a_step,
+    scripts_select,
     any_owner_runs_harmless_commands,
     all_see_a_backlog_delivered_and_dropped,
 ];
@@ -58,7 +58,6 @@ fn a_topology_reaches_all(Trial { nodes, through, name }: &Trial<'_>) {
     }
 }
 
-/// A node that is no owner must not forward them to a released one in one message.
 fn pipelined_reads_are_answered(Trial { through, name, .. }: &Trial<'_>) {
     let (mut client, key) = (connect(through.listen, STRONG).unwrap(), format!("read-{name}"));
     assert_eq!(client.ask(&["SET", &key, "milk"]).unwrap(), Reply::ok());
@@ -80,23 +79,16 @@ fn a_changed_limit_holds_at_all(Trial { nodes, through, name }: &Trial<'_>) {
     }
 }
 
-fn scripts_select_behind_the_gate(Trial { nodes, through, name }: &Trial<'_>) {
+fn scripts_select(Trial { through, name, .. }: &Trial<'_>) {
     for words in [format!("'SELECT', {STRONG}"), "'INFO', 'server'".into()] {
         let reply = ask(through, &["EVAL", &format!("redis.call({words}) return 1"), "1", name]);
-        if nodes.iter().all(is_upgraded) {
-            assert_eq!(reply, Reply::Integer(1));
-        } else {
-            assert!(reply.error().contains("not allowed from script"), "{reply:?}");
-        }
+        assert_eq!(reply, Reply::Integer(1));
     }
 }
 
-fn random_eviction_waits_for_the_gate(Trial { nodes, through, .. }: &Trial<'_>) {
+fn a_changed_eviction_reaches_all(Trial { nodes, through, .. }: &Trial<'_>) {
     let url = through.url();
     let alter = |policy| ["keyspace", "alter", "1", "--evict", policy, "--admin", &url];
-    if !nodes.iter().all(is_upgraded) {
-        return refused(&alter("random"), "finish the upgrade");
-    }
     for policy in ["random", "soonest"] {
         done(&alter(policy));
         nodes.iter().for_each(|node| wait_listed(node, "evict random", policy == "random"));
@@ -112,9 +104,6 @@ fn wait_listed(node: &Node, limit: &str, is_set: bool) {
 
 /// The script is so long that the owner compiles it.
 fn any_owner_runs_harmless_commands(Trial { through, name, .. }: &Trial<'_>) {
-    if !is_upgraded(through) {
-        return;
-    }
     let text = format!("return(7)--{}", name.repeat(10_000));
     let hash = shown(&ask(through, &["EVAL", "return redis.sha1hex(ARGV[1])", "0", &text]));
     let lines = format!(
@@ -127,7 +116,6 @@ fn any_owner_runs_harmless_commands(Trial { through, name, .. }: &Trial<'_>) {
     converse(&mut connect(through.listen, STRONG).unwrap(), &lines);
 }
 
-/// Already before the gate, this build adds a call to that `MULTI`, and removes the index as a span.
 fn all_see_a_backlog_delivered_and_dropped(Trial { nodes, through, name }: &Trial<'_>) {
     let (key, client) = (format!("{name}-stream"), &mut connect(through.listen, STRONG).unwrap());
     let lines = format!(
@@ -158,23 +146,22 @@ fn a_script_changes_all(Trial { nodes, through, name }: &Trial<'_>) {
 }
 
 /// In database 7, a single keyspace without load. Any node goes on from the cursor of any other.
-fn a_flush_is_a_step_behind_the_gate(Trial { nodes, through, .. }: &Trial<'_>) {
+fn a_flush_is_a_step(Trial { nodes, through, .. }: &Trial<'_>) {
     let ask = |node: &Node, command: &[&str]| connect(node.listen, 7).unwrap().ask(command).unwrap();
-    let is_open = nodes.iter().all(is_upgraded);
     ask(through, &["EVAL", "for key = 1, 30 do redis.call('SET', key, 1) end", "0"]);
     assert_eq!(ask(through, &["DBSIZE"]), Reply::Integer(30));
     assert_eq!(ask(through, &["KEYS", "*"]).items().len(), 30);
     assert!(matches!(ask(through, &["RANDOMKEY"]), Reply::Bulk(_)));
     for scan in [&["SCAN", "0"][..], &["EVAL", "return redis.call('SCAN', 0)", "0"]] {
         let cursor = ask(through, scan).items()[0].text().unwrap();
-        assert_eq!(cursor.parse::<u32>().is_ok(), is_open, "{cursor}");
+        assert!(cursor.parse::<u32>().is_ok(), "{cursor}");
         for node in *nodes {
             assert_eq!(ask(node, &["SCAN", &cursor, "COUNT", "99"]).items()[1].items().len(), 20);
         }
     }
     let flushed = ask(through, &["EVAL", "redis.call('FLUSHDB') return redis.call('SET', 1, 1)", "0"]);
-    assert_eq!(flushed.error().contains("not allowed from script"), !is_open, "{flushed:?}");
-    assert_eq!(ask(through, &["DBSIZE"]), Reply::Integer(if is_open { 1 } else { 30 }));
+    assert_eq!(flushed, Reply::ok());
+    assert_eq!(ask(through, &["DBSIZE"]), Reply::Integer(1));
     assert_eq!(ask(through, &["FLUSHDB"]), Reply::ok());
     nodes.iter().for_each(|node| assert_eq!(ask(node, &["KEYS", "*"]), Reply::Array(Vec::new())));
 }

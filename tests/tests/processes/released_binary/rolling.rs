@@ -20,13 +20,18 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// What the released server logs when a node behind the gate refuses it.
-const REFUSED: &str = "speaks peer protocol 6, this build speaks 5: upgrade this node";
-const RAISED: &str = "the cluster speaks peer protocol 6 now";
+const REFUSED: &str = "speaks peer protocol 7, this build speaks";
+const RAISED: &str = "the cluster speaks peer protocol 7 now";
 
-// These two run alone, so that the pause that they print is the server's own.
+// These run alone, so that the pause that they print is the server's own.
 #[test]
-fn a_ring_is_upgraded_one_by_one_under_load_on_a_quiet_machine() {
+fn the_mode_available_is_upgraded_one_by_one_under_load_on_a_quiet_machine() {
     upgrade_one_by_one(&[]);
+}
+
+#[test]
+fn the_mode_strong_is_upgraded_one_by_one_under_load_on_a_quiet_machine() {
+    upgrade_one_by_one(&["--mode", "strong", "--placement", "ring"]);
 }
 
 #[test]
@@ -78,24 +83,24 @@ fn upgrade_one_by_one(flags: &[&str]) {
     assert_nothing_lost(&mut cluster, writers);
 }
 
-/// The node at `index` is at protocol 5. If it is upgraded, its status names those that are not.
+/// The node at `index` is at protocol 6. If it is upgraded, its status names those that are not.
 fn assert_gate_closed(cluster: &Cluster, index: usize) {
     let node = &cluster[index];
-    assert_eq!(Status::of(&node.url()).unwrap().protocol, Some(5), "at {}", node.name);
+    assert_eq!(Status::of(&node.url()).unwrap().protocol, Some(6), "at {}", node.name);
     let older: Vec<&str> = cluster.nodes.iter().filter(|it| !is_upgraded(it)).map(|it| &*it.name).collect();
     let line = match is_upgraded(node) {
-        true => format!("format 4, protocol 5; protocol 6 waits for {}", older.join(", ")),
-        false => "format 3 or older, protocol 5".into(),
+        true => format!("format 5, protocol 6; protocol 7 waits for {}", older.join(", ")),
+        false => "format 4, protocol 6".into(),
     };
     wait_status_line(node, &line);
 }
 
-fn upgrade(cluster: &mut Cluster, index: usize) {
+pub fn upgrade(cluster: &mut Cluster, index: usize) {
     cluster[index].terminate();
     start_upgraded(cluster, index);
 }
 
-fn wait_logged(node: &Node, words: &str) {
+pub fn wait_logged(node: &Node, words: &str) {
     until_true(PATIENCE, &format!("{} logs `{words}`", node.name), || node.log().contains(words));
 }
 
@@ -121,7 +126,7 @@ fn the_released_server_refuses_an_upgraded_folder_untouched_even_before_the_gate
     cluster[1].binary = cluster[0].binary.clone();
     let output = cluster[1].refused(&[]);
     let said = complaint(&output);
-    assert!(said.contains("written by format 4, this build reads 0 to 3: nothing was changed"), "{said}");
+    assert!(said.contains("written by format 5, this build reads 0 to 4: nothing was changed"), "{said}");
     assert_eq!(output.status.code(), Some(1));
     assert!(files_in(&cluster[1].data) == before, "the folder has changed");
 }
@@ -138,8 +143,8 @@ fn a_released_node_joins_before_the_gate_and_holds_it_and_is_refused_after_it() 
     cluster.wait_whole();
     (0..4).for_each(|index| assert_gate_closed(&cluster, index));
 
-    // The gate ends a connection that a stranger of protocol 5 has made before.
-    let mut connection = say_to(&cluster[0], &released_hello("stranger", 9, Some(5)));
+    // The gate ends a connection that a stranger of protocol 6 has made before.
+    let mut connection = say_to(&cluster[0], &released_hello("stranger", 9, Some(6)));
     let drained = kvorum(&["node", "drain", "n4", "--yes", "--admin", &cluster[0].url()]);
     assert!(drained.status.success(), "{}", complaint(&drained));
     until_true(PATIENCE, "n4 has learned that it has left", || cluster[3].exit_status().is_some());
@@ -147,7 +152,7 @@ fn a_released_node_joins_before_the_gate_and_holds_it_and_is_refused_after_it() 
     let mut answer = Vec::new();
     connection.read_to_end(&mut answer).unwrap();
     let hello = Hello::decode(split_frame(&answer).unwrap().unwrap().0.payload).unwrap();
-    assert_eq!(hello.protocols.to_string(), "5 to 6");
+    assert_eq!(hello.protocols.to_string(), "6 to 7");
 
     // The gate is still open after a restart.
     cluster[0].kill();
@@ -178,7 +183,7 @@ fn a_released_member_that_is_away_is_left_behind_and_comes_back_when_it_is_upgra
     wait_logged(&cluster[3], REFUSED);
     wait_problem(&cluster[0], "older-member", "finish the upgrade");
     let status = http::get(cluster[0].admin, "/status").unwrap().text();
-    assert!(status.contains("n4: it is refused without peer protocol 6"), "{status}");
+    assert!(status.contains("n4: it is refused without peer protocol 7"), "{status}");
     assert!(!status.contains("split in two"), "{status}");
     upgrade(&mut cluster, 3);
     cluster.wait_whole();
@@ -196,7 +201,7 @@ fn a_backup_of_a_released_cluster_is_restored_behind_the_gate() {
     }
     cluster[1].spawn(&[]);
     wait_gate_open(&cluster.nodes[1..]);
-    assert!(!cluster[1].log().contains(RAISED), "it began at protocol 5");
+    assert!(!cluster[1].log().contains(RAISED), "it began at protocol 6");
 
     // A node alone has nobody to wait for.
     upgrade(&mut cluster, 0);

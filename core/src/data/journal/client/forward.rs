@@ -44,9 +44,6 @@ impl Forwarder {
             cx.refuse(submission.caller.client, Refusal::StepTooLarge);
             return None;
         }
-        if submission.transactions.len() > 1 && !cx.view().allows_protocol_6() {
-            return Some((id, submission));
-        }
         self.begin(cx, id, submission.caller, Query::Read(submission.transactions))
     }
 

@@ -190,8 +190,7 @@ impl StepBuilder {
                 (self.answer_bytes + bytes, self.transaction_count + 1);
             (stored_count, unstored_bytes) = if has_changed && is_done {
                 (answers.verdicts.len(), 0)
-            } else if self.setting.allows_protocol_6() && reads.leave_out(request, number as usize, &answers)
-            {
+            } else if reads.leave_out(request, number as usize, &answers) {
                 (stored_count, unstored_bytes)
             } else {
                 (stored_count, unstored_bytes + bytes)

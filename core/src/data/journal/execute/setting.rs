@@ -18,7 +18,6 @@ pub struct Setting {
     keyspace: KeyspaceId,
     partition: PartitionId,
     is_single: bool,
-    allows_protocol_6: bool,
     quota: Option<Quota>,
     votes_needed: u8,
     events: EventClasses,
@@ -40,7 +39,6 @@ impl Setting {
             keyspace: id.keyspace,
             partition: id.partition,
             is_single: cx.view().extension.is_single(id.keyspace),
-            allows_protocol_6: cx.view().allows_protocol_6(),
             quota: quotas.quota_of(cx, id, &state.summary.totals),
             votes_needed: cx.votes_needed(id.partition),
             events: EventClasses(cx.view().extension.settings.keyspace_events),
@@ -60,10 +58,6 @@ impl Setting {
         &self.totals
     }
 
-    pub fn allows_protocol_6(&self) -> bool {
-        self.allows_protocol_6
-    }
-
     /// Returns a draft whose time is [`IN_PLACE_TIME`]. Its changes would be the next step under `name`.
     #[inline]
     pub fn draft<'a>(
@@ -77,7 +71,6 @@ impl Setting {
         (draft.key_bytes_max, draft.value_bytes_max) = (self.key_bytes_max, self.value_bytes_max);
         (draft.step_bytes_max, draft.has_all_keys) = (self.step_bytes_max, self.is_single);
         draft.quota = self.quota;
-        draft.allows_protocol_6 = self.allows_protocol_6;
         draft.sabotage = self.sabotage;
         draft.partition = self.partition;
         draft.positions = [self.last, StepId { name, index: self.last.index + 1 }].map(StepId::position);

@@ -16,7 +16,7 @@ use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
 
 /// Stands for the changes of a step that has deleted keys without naming them, and ends the feed. No
-/// [`Change`] begins with this byte. On the wire since protocol 6.
+/// [`Change`] begins with this byte. It is sent to peers.
 pub const UNNAMED: &[u8] = &[u8::MAX];
 /// Most memory for the changes of a shard, beside those of the last step.
 const KEPT_BYTES_MAX: usize = 8 << 20;

@@ -311,9 +311,8 @@ impl Lag {
         for (id, behind) in self.behind.iter().take(self.behind_count) {
             let no_room = follower.no_room(cx, id);
             let is_blocked = behind.state == State::Blocked || no_room.is_some();
-            // Protocol 5 has no learners. If new partitions counted there, a drain would make all nodes unready.
-            let is_voter = cx.partition(id.partition).owners.contains(&view.me)
-                || (view.allows_protocol_6() && !view.extension.is_learning);
+            let is_voter =
+                cx.partition(id.partition).owners.contains(&view.me) || !view.extension.is_learning;
             standing.is_catching_up |= is_voter && !is_blocked && !cx.has_bug(Bug::ReadyWhileBehind);
             standing.is_blocked |= is_voter && is_blocked;
             standing.is_receiving |= !is_blocked;

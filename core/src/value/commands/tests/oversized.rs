@@ -5,10 +5,6 @@ use crate::value::{Item, OVERSIZED};
 
 const BIT_COUNT: u64 = 1 << 32;
 
-fn open_partition() -> Partition {
-    Partition { allows_protocol_6: true, ..Partition::default() }
-}
-
 impl Partition {
     fn integer(&mut self, line: &str) -> i64 {
         match self.answer(line) {
@@ -49,7 +45,7 @@ fn near_a_chunk(random: &mut Random) -> u64 {
 #[test]
 fn bits_far_apart_are_counted_and_found_by_reading_only_their_chunks() {
     for seed in 0..20 {
-        let (mut random, mut partition) = (Random::new(seed), open_partition());
+        let (mut random, mut partition) = (Random::new(seed), Partition::default());
         let bits = partition.scatter("k", &mut random);
         partition.check("the bits");
         assert_eq!(partition.integer("strlen k"), 1 << 29);
@@ -71,7 +67,7 @@ fn bits_far_apart_are_counted_and_found_by_reading_only_their_chunks() {
 #[test]
 fn bitop_combines_the_chunks_of_oversized_strings() {
     for seed in 0..10 {
-        let (mut random, mut partition) = (Random::new(seed), open_partition());
+        let (mut random, mut partition) = (Random::new(seed), Partition::default());
         let [a, b] = ["a", "b"].map(|key| partition.scatter(key, &mut random));
         for (operation, bits) in [("and", &a & &b), ("or", &a | &b), ("xor", &a ^ &b)] {
             assert_eq!(partition.integer(&format!("bitop {operation} c a b")), 1 << 29);
@@ -87,7 +83,7 @@ fn bitop_combines_the_chunks_of_oversized_strings() {
 
 #[test]
 fn an_oversized_string_is_read_in_parts_only() {
-    let mut partition = open_partition();
+    let mut partition = Partition::default();
     partition.run("setrange k 100000000 abc");
     partition.run("append k d");
     let before = partition.clone();

@@ -9,9 +9,10 @@ use crate::data::io::{Config, Output, WorkDone};
 use crate::data::journal::paxos::{Committed, Demand, Inherited, Paxos, Reader, ReplyTo, StateMachine, Turn};
 use crate::data::store::JournalId;
 use crate::lsm::BlockCache;
+use crate::message::Protocols;
 use crate::message::{Ballot, DataMessage, Decline, JournalMessage as Message, JournalPacket, OpId};
 use crate::message::{Step, StepId, StepParts, Summary};
-use crate::ring::{ClusterView, EXTENSION_PROTOCOL, Extension, View, fixture};
+use crate::ring::{ClusterView, Extension, View, fixture};
 use crate::storage::MemoryDisk;
 use crate::value::WriteSet;
 use crate::version::{Actor, Hlc};
@@ -108,7 +109,7 @@ impl Cluster {
 
     fn view_of(&self, me: u16) -> Arc<ClusterView> {
         let extension = Arc::new(Extension {
-            protocol: EXTENSION_PROTOCOL,
+            protocol: Protocols::ALL.newest,
             is_learning: self.is_learning,
             ..Extension::default()
         });
