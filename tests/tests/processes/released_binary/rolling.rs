@@ -95,7 +95,7 @@ fn assert_gate_closed(cluster: &Cluster, index: usize) {
     wait_status_line(node, &line);
 }
 
-pub fn upgrade(cluster: &mut Cluster, index: usize) {
+fn upgrade(cluster: &mut Cluster, index: usize) {
     cluster[index].terminate();
     start_upgraded(cluster, index);
 }
