@@ -206,5 +206,5 @@ def measure() -> list[Table]:
         with kvorum_nodes(3, *MEMORY, cores=()) as own:
             for own.database, kind, loads in ((0, "available", STRINGS), (1, "strong", [*STRINGS, *QUEUE])):
                 fill(own)
-                tables.append(compare(f"A ring of three, {kind} database", {KVORUM: own, **others}, loads))
+                tables.append(compare(f"Three nodes, sharded, {kind} database", {KVORUM: own, **others}, loads))
     return tables
