@@ -115,7 +115,7 @@ export const en = {
   "matrix.calm": "No suspicion",
   "matrix.sides": "Network cut:\n{one} | {other}",
 
-  "quorum.label": "Quorum of the keyspace",
+  "quorum.label": "Quorum of the database",
   "quorum.n": "N {count}",
   "quorum.w": "W {count}",
   "quorum.r": "R {count}",

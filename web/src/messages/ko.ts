@@ -143,7 +143,7 @@ export const ko = translated({
   "matrix.calm": "의심 없음",
   "matrix.sides": "네트워크 분할:\n{one} | {other}",
 
-  "quorum.label": "키스페이스의 정족수",
+  "quorum.label": "데이터베이스의 정족수",
   "quorum.n": "N {count}",
   "quorum.w": "W {count}",
   "quorum.r": "R {count}",
@@ -503,7 +503,7 @@ export const ko = translated({
   "live.refused": "페이지를 거부한 주소",
   "live.unreachable": "연결할 수 없음: {address}",
   "live.cluster": "클러스터",
-  "live.facts": "에포크 {epoch}, 키스페이스 0: N {n}, R {r}, W {w}",
+  "live.facts": "에포크 {epoch}, 데이터베이스 0: N {n}, R {r}, W {w}",
   "live.members": "멤버",
   "live.requests": "초당 요청",
   "live.keysHeld": "사본 수로 추정한 키",

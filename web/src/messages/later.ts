@@ -229,7 +229,7 @@ export const later = {
   "why.siblingsText": "The writes had not seen each other, so none of them may erase another: all stay until a put that has seen them.",
 
   "live.cluster": "Cluster",
-  "live.facts": "epoch {epoch}, keyspace 0: N {n}, R {r}, W {w}",
+  "live.facts": "epoch {epoch}, database 0: N {n}, R {r}, W {w}",
   "live.members": "Members",
   "live.requests": "requests/s",
   "live.keysHeld": "keys, estimated from their copies",

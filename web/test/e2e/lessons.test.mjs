@@ -218,7 +218,7 @@ describe("a read that misses the last write", { timeout: HANG_MS }, () => {
     assert.match(await page.locator("[data-received=old]").innerText(), /received: old\s+Old: the cluster already had: new/);
     // The figure shows the lesson's R 1 and W 1, until they are changed there.
     assert.match(await page.locator("[data-meaning]").innerText(), /may miss/);
-    await page.getByRole("group", { name: "Quorum of the keyspace" }).getByLabel("Acks that a write waits for, W").selectOption("3");
+    await page.getByRole("group", { name: "Quorum of the database" }).getByLabel("Acks that a write waits for, W").selectOption("3");
     await page.locator("[data-meaning]", { hasText: "A read sees" }).waitFor();
     await close();
   });
