@@ -1,4 +1,4 @@
-//! Checks that each page of the manual can be found, and that what names a page is right.
+//! Checks that each page of the manual can be found, that what names a page is right, and that users read one word for a database.
 
 use super::{fail, files, has_anchor, read};
 use std::path::{Path, PathBuf};
@@ -29,6 +29,51 @@ fn named_pages(text: &str) -> Vec<(&str, &str)> {
     let names =
         names.map(|name| name.trim_end_matches('.')).map(|name| name.split_once('#').unwrap_or((name, "")));
     names.filter(|(path, _)| is_markdown(Path::new(path))).collect()
+}
+
+/// The numbers of the lines that say "keyspace" outside of code, the targets of links, and Redis's "keyspace notifications".
+fn lines_with_keyspace(text: &str) -> Vec<usize> {
+    let mut is_code = false;
+    let mut numbers = Vec::new();
+    for (number, line) in (1..).zip(text.to_lowercase().lines()) {
+        is_code ^= line.trim_start().starts_with("```");
+        let prose: String = line.split('`').step_by(2).collect();
+        // The reference of the command line has a heading for each command.
+        let prose = prose.replace("keyspace notification", "").replace("## kvorum keyspace", "");
+        let mut words = prose.split_whitespace().filter_map(|word| word.split("](").next());
+        if !is_code && words.any(|word| word.contains("keyspace") && !word.contains("-keyspace")) {
+            numbers.push(number);
+        }
+    }
+    numbers
+}
+
+#[test]
+fn user_pages_say_database() {
+    let user_pages = pages().into_iter().filter(|page| !page.starts_with("docs/internals"));
+    let mut problems = Vec::new();
+    for page in user_pages.chain(["README.md", "CHANGELOG.md", SUMMARY].map(PathBuf::from)) {
+        for number in lines_with_keyspace(&read(&page)) {
+            problems.push(format!(
+                "{}:{number}: write \"database\", or put a command's `keyspace` in backticks",
+                page.display()
+            ));
+        }
+    }
+    fail(&problems);
+}
+
+#[test]
+fn the_word_keyspace_is_found_in_prose_only() {
+    let text = "\
+## Keyspaces
+`kvorum keyspace list` and --keyspace, [databases](a.md#keyspaces), Keyspace notifications.
+```sh
+kvorum keyspace list
+```
+## kvorum keyspace list
+`SELECT` chooses a [keyspace](a.md).";
+    assert_eq!(lines_with_keyspace(text), [1, 7]);
 }
 
 #[test]
