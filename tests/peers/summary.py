@@ -45,9 +45,10 @@ def summary(page: str) -> str:
             ratio, peer = min((number(row[f"{peer} / Kvorum"]), peer) for peer in PEERS if row[peer])
             ranked.append((ratio, f"{title[0].lower()}{title[1:]}: {row['load']} | {peer} | {ratio:.2f}"))
     ratios = [ratio for ratio, _ in ranked]
+    lost_count = sum(ratio < 1 for ratio in ratios)
     date, machine = find(r"^Measured on (\S+) at commit \w+, on ([^,]+),", page).groups()
     return f"""
-Kvorum needs more CPU time than the stronger of {" and ".join(PEERS)} in {sum(ratio < 1 for ratio in ratios)} of {len(ratios)} loads.
+Kvorum needs more CPU time than the stronger of {" and ".join(PEERS)} in {lost_count} of {len(ratios)} loads.
 The [benchmarks](docs/reference/benchmarks.md) ran on {date}, on {machine}; `make bench` repeats them.
 
 | | load | the stronger peer | its CPU time / Kvorum's |
