@@ -318,8 +318,7 @@ npm-check: build npm ## That tarball in a fresh project: in Node, in a page and 
 	$(NEED) chromium
 	@$(MAKE) tarball-test
 publish: npm-check ## That tarball to npm, the core to crates.io; DRY_RUN=--dry-run uploads nothing
-	npm publish $(DRY_RUN) --access public $(NPM_OUT)/kvorum-*.tgz
-	$(CARGO) publish $(DRY_RUN) --locked -p kvorum-core
+	CARGO="$(CARGO)" deploy/publish.sh $(DRY_RUN) $(NPM_OUT)/kvorum-*.tgz kvorum-core
 
 # musl, because a static glibc still loads shared libraries to look up host names.
 STATIC := $(shell uname -m)-unknown-linux-musl

@@ -71,7 +71,14 @@ jobs:
         run: |
           rm kvorum-server-*.tgz
           sha256sum -- * >../SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file ../CHANGELOG.md -- * ../SHA256SUMS
+          prerelease=false
+          if [[ ${GITHUB_REF_NAME%%+*} == *-* ]]; then prerelease=true; fi
+          # An earlier attempt may have created it.
+          if ! gh release view "$GITHUB_REF_NAME" >/dev/null; then
+            gh release create "$GITHUB_REF_NAME" --draft --verify-tag --prerelease="$prerelease" --notes-file ../CHANGELOG.md
+          fi
+          gh release upload "$GITHUB_REF_NAME" --clobber -- * ../SHA256SUMS
+          gh release edit "$GITHUB_REF_NAME" --draft=false
   packages:
     needs: server
     runs-on: ubuntu-latest
@@ -96,10 +103,7 @@ jobs:
       - name: Publish both binaries, and then the package that depends on them
         env:
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
-        run: |
-          for file in target/servers/*/kvorum-server-linux-*.tgz "target/servers/server-amd64/kvorum-server-${GITHUB_REF_NAME#v}.tgz"; do
-            npm publish --access public "./$file"
-          done
+        run: deploy/publish.sh target/servers/*/kvorum-server-linux-*.tgz "target/servers/server-amd64/kvorum-server-${GITHUB_REF_NAME#v}.tgz"
   page:
     needs: server
     runs-on: ubuntu-latest
@@ -124,6 +128,10 @@ jobs:
       - run: SOURCE_URL="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME" deploy/book.sh web/dist/manual
       - uses: actions/upload-pages-artifact@v5
         with:
+          # Two artifacts of one name cannot be deployed, and that of an earlier attempt stays.
+          name: pages-${{ github.run_attempt }}
           path: web/dist
       - id: deployment
         uses: actions/deploy-pages@v5
+        with:
+          artifact_name: pages-${{ github.run_attempt }}

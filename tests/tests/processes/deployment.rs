@@ -195,6 +195,12 @@ fn the_npm_package_names_the_repository_that_publishes_it() {
 }
 
 #[test]
+fn a_prerelease_is_published_under_its_own_tag_and_a_second_run_goes_on() {
+    let folder = tempfile::tempdir().unwrap();
+    run("node", &["tests/dist/publish.mjs", folder.path().to_str().unwrap()]);
+}
+
+#[test]
 fn the_workflow_passes_actionlint() {
     if let Some(folder) = folder_of("actionlint") {
         // It finds all workflows by itself.
