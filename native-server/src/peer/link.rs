@@ -52,6 +52,8 @@ const KEPT_BYTES: usize = 256 << 10;
 
 /// Of another server, or of another port of a node.
 const NO_HELLO: &str = "what answers there does not speak Kvorum";
+/// Of a port that takes the connection and says nothing. A node does that until it has read its data.
+const SILENT: &str = "it has not answered yet: it may still be starting, or this is no --peer address";
 /// Of a node at the address of another member.
 const OTHER_NODE: &str = "another node answers there";
 
@@ -462,11 +464,16 @@ impl Link {
             State::Closing { .. } => self.fail(now, "it does not close the old connection"),
             State::Resolving { .. } => self.fail(now, "its name was not looked up in time"),
             State::Greeting { is_connected: false, .. } => self.fail(now, "no connection within a second"),
-            State::Greeting { .. } => self.fail(now, NO_HELLO),
+            State::Greeting { .. } => self.fail(now, self.why_not_greeted()),
             State::Up { .. } if self.may_find_member_elsewhere() => self.fail(now, OTHER_NODE),
             State::Up { .. } => self.fail(now, "it takes no bytes"),
         }
     }
+
+    fn why_not_greeted(&self) -> &'static str {
+        if self.input.is_empty() { SILENT } else { NO_HELLO }
+    }
+
     fn complain(&mut self, why: &str) {
         if self.complaint != why && self.purpose == Purpose::Messages {
             tracing::warn!("peer {}: {why}", self.address);
@@ -566,7 +573,7 @@ impl Link {
             let taken = match stream.read(scratch) {
                 Ok(ReadOutcome::Nothing) => break,
                 Ok(ReadOutcome::End) if self.is_up() => Err("it closed the connection".into()),
-                Ok(ReadOutcome::End) => Err(NO_HELLO.into()),
+                Ok(ReadOutcome::End) => Err(self.why_not_greeted().into()),
                 Ok(ReadOutcome::Bytes(count)) => {
                     self.input.extend_from_slice(&scratch[..count]);
                     self.frames(now, view).inspect_err(|why| {

@@ -5,7 +5,7 @@
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, free_address, kvorum};
-use kvorum_tests::wait::until;
+use kvorum_tests::wait::{until, until_true};
 use std::net::Ipv4Addr;
 
 /// The exit status and the last line of a node that must not start.
@@ -125,13 +125,16 @@ fn a_node_that_waits_for_another_says_so_and_why() {
     assert!(status == 2 && said.contains("this node's own --peer address"), "{said}");
     assert!(!node.data.exists(), "a mistake in the flags leaves no folder behind");
 
+    let foreign = "what answers there does not speak Kvorum";
+    let silent = "it has not answered yet: it may still be starting, or this is no --peer address";
     let seeds = [
-        (free_address().to_string(), "connection refused"),
-        (cluster[0].listen.to_string(), "what answers there does not speak Kvorum"),
-        (cluster[0].admin.to_string(), "what answers there does not speak Kvorum"),
-        ("nosuchhost.invalid:7381".into(), "its name cannot be looked up"),
+        (free_address().to_string(), &["connection refused"][..]),
+        // The port for clients waits for the end of a line, which the random bytes of a hello seldom have.
+        (cluster[0].listen.to_string(), &[silent, foreign]),
+        (cluster[0].admin.to_string(), &[foreign]),
+        ("nosuchhost.invalid:7381".into(), &["its name cannot be looked up"]),
     ];
-    for (index, (seed, why)) in seeds.iter().enumerate() {
+    for (index, (seed, reasons)) in seeds.iter().enumerate() {
         let mut node = Node::new(cluster.root(), &format!("joiner{index}"), &[]);
         node.spawn(&["--join", seed]);
         // An unanswered first attempt may be told as such.
@@ -141,9 +144,29 @@ fn a_node_that_waits_for_another_says_so_and_why() {
             let second = lines.filter(|(line, _)| line.contains("waiting to be taken in by")).nth(1);
             second.map(|(line, number)| (line.to_owned(), number)).ok_or_else(|| log.clone())
         });
-        assert!(second.contains(&format!("taken in by {seed}: {why};")), "{second}");
+        assert!(
+            reasons.iter().any(|why| second.contains(&format!("taken in by {seed}: {why};"))),
+            "{second}"
+        );
         assert!(line_count < 10, "it floods the log: {}", node.log());
     }
+}
+
+#[test]
+fn a_joiner_is_told_that_its_seed_may_be_starting() {
+    let mut cluster = Cluster::empty();
+    cluster.add(&["--partitions", "64"]);
+    cluster.add(&[]);
+    // It waits for this peer, and does not answer at its own peer port meanwhile.
+    cluster[0].spawn(&["--bootstrap-with", &free_address().to_string()]);
+    until_true(PATIENCE, "the seed waits", || cluster[0].log().contains("no cluster is begun"));
+    cluster.spawn(1);
+    until_true(PATIENCE, "it is told", || cluster[1].log().contains("it may still be starting"));
+    // A founder listens for members of an older cluster first, and hangs up on others.
+    cluster[0].kill();
+    cluster[0].spawn(&["--bootstrap"]);
+    cluster.wait_whole();
+    assert!(!cluster[1].log().contains("does not speak Kvorum"), "{}", cluster[1].log());
 }
 
 #[test]
