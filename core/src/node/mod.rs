@@ -5,17 +5,21 @@
 
 mod route;
 
+mod master;
 mod picture;
 mod problems;
 mod readiness;
 mod remedy;
 
+pub use master::{Candidate, choose_master, is_clock_off};
 pub use picture::{
     ClusterPicture, CopyPicture, HintPicture, KeyPicture, KeyspacePicture, NodePicture, NodeSummary, Places,
     RepairPicture, RequestCounts, SeenPicture, SiblingPicture, Suspicion, TreePicture, WalkStep, actor_name,
     actors, dot_text, key_picture, node_picture, suspicions,
 };
-pub use problems::{CATCHING_UP_SECONDS, Code, Disk, Facts, Problem, Severity, Unanswering, problems};
+pub use problems::{
+    CATCHING_UP_SECONDS, Code, Disk, Facts, Problem, Severity, Unanswering, problems,
+};
 pub use readiness::{Links, why_unavailable, why_unready};
 pub use remedy::Remedy;
 pub use route::{Addressee, Wanted, addressee, shard_of, told, wanted};

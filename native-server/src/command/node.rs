@@ -11,7 +11,7 @@ use crate::certificates::Certificates;
 use crate::member_states::{MemberStates, is_one_server};
 use crate::pubsub::{Address, Channels};
 use crate::tuning::Tuning;
-use kvorum_core::base::KeyspaceId;
+use kvorum_core::base::{KeyspaceId, Now};
 use kvorum_core::command::Interruption;
 use kvorum_core::data::KeyCount;
 use kvorum_core::ring::ClusterView;
@@ -169,6 +169,8 @@ pub trait NodeFacts {
     }
     /// Why clients should use another node, if they should.
     fn why_unavailable(&self) -> Option<&'static str>;
+    /// Its clocks.
+    fn now(&self) -> Now;
     /// The wall clock in microseconds.
     fn now_us(&self) -> u64;
     /// What changes.

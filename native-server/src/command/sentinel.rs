@@ -1,7 +1,7 @@
 //! The commands of the Sentinel port, through which clients of a single Redis find a node that can serve them.
 //!
-//! Any node serves any key, so nothing is elected. With `--mode redis` all nodes name the same master: the lowest member that serves
-//! and has this port. In other modes a node names itself, which spreads the load. A node that cannot serve reports no master.
+//! The core chooses the master (`kvorum_core::node::choose_master`) among the members that serve and that clients of this node can
+//! reach. A node that cannot serve reports no master.
 //! A node lists the other Sentinels, and no replicas. Every user that has logged in may ask, whatever its rights.
 
 use super::arguments::{CommandError, err, is, unknown_command};
@@ -11,9 +11,11 @@ use super::plan::Plan;
 use super::session::Session;
 use super::table::{Spec, Verb};
 use super::{login, pubsub, rights, route};
-use crate::member_states::{SentinelPort, is_reachable};
+use crate::member_states::{SentinelPort, is_reachable, others};
 use crate::pubsub::{Publication, Topic};
 use crate::resp::{Args, Replies};
+use kvorum_core::base::MemberId;
+use kvorum_core::node::{Candidate, choose_master};
 use kvorum_core::ring::Member;
 use std::net::IpAddr;
 
@@ -217,6 +219,8 @@ fn is_usable(address: &str, member: &Member, node: &dyn NodeFacts) -> bool {
 /// The node that clients are sent to.
 #[derive(Debug)]
 pub struct Master {
+    /// Which.
+    pub member: MemberId,
     /// Its port for clients.
     pub address: String,
     store: u64,
@@ -230,12 +234,15 @@ struct Other<'a> {
 }
 
 impl Sentinel {
+    fn is_listed(&self, port: &SentinelPort, member: &Member, node: &dyn NodeFacts) -> bool {
+        port.name == self.name && is_usable(&port.address, member, node)
+    }
+
     /// The other Sentinels of this master's name, in the order of their members.
     fn others<'a>(&self, node: &'a dyn NodeFacts) -> Vec<Other<'a>> {
         let other = |(id, port): (_, SentinelPort)| {
             let (view, member) = node.view().and_then(|view| Some((view, view.topology.member(id)?)))?;
-            let is_listed = port.name == self.name && is_usable(&port.address, member, node);
-            is_listed.then(|| Other { member, port, is_up: is_reachable(view, id) })
+            self.is_listed(&port, member, node).then(|| Other { member, port, is_up: is_reachable(view, id) })
         };
         node.settings().members.sentinels().into_iter().filter_map(other).collect()
     }
@@ -243,13 +250,29 @@ impl Sentinel {
     /// Chooses the master. `serves` says whether this node could be it.
     pub fn master(&self, node: &dyn NodeFacts, serves: bool) -> Option<Master> {
         let (view, settings) = (node.view()?, node.settings());
-        let is_fit = |other: &Other<'_>| {
-            other.is_up && other.port.serves && is_usable(&other.member.listen, other.member, node)
+        let ports = settings.members.sentinels();
+        let candidate = |member: &Member| {
+            let port = ports.iter().find(|(id, _)| *id == member.id).map(|(_, port)| port);
+            let is_serving = match port {
+                Some(port) => port.serves && is_reachable(view, member.id),
+                None => view.is_surely_up(member.id) && !member.leaving,
+            };
+            (is_serving && is_usable(&member.listen, member, node)).then(|| Candidate {
+                member: member.id,
+                is_sentinel: port.is_some_and(|port| self.is_listed(port, member, node)),
+            })
         };
-        let lowest = node.is_one_server().then(|| self.others(node).into_iter().find(is_fit)).flatten();
-        match lowest.map(|other| other.member).filter(|member| !serves || member.id < view.me) {
-            Some(member) => Some(Master { address: member.listen.clone(), store: member.store }),
-            None => serves.then(|| Master { address: settings.listen.clone(), store: settings.store() }),
+        let own = serves.then_some(Candidate { member: view.me, is_sentinel: true });
+        let candidates = others(view).filter_map(candidate).chain(own);
+        match choose_master(node.now(), view, node.is_one_server(), candidates)? {
+            member if member == view.me => {
+                Some(Master { member, address: settings.listen.clone(), store: settings.store() })
+            }
+            member => view.topology.member(member).map(|it| Master {
+                member,
+                address: it.listen.clone(),
+                store: it.store,
+            }),
         }
     }
 

@@ -2,13 +2,14 @@
 //!
 //! Most clients ask their Sentinels again only when a connection breaks. So a node that stops naming itself disconnects its clients, once.
 //! Others, such as Jedis, wait for `+switch-master`. So each node publishes that when it names another master. Where nodes name
-//! themselves, each publishes it when it loses a member.
+//! themselves, each publishes it when it loses a member, or finds its clock off.
 
 use super::context::Context;
 use super::readiness::has_majority;
 use super::shared::Stage;
 use crate::command::{NodeFacts, Sentinel};
 use kvorum_core::base::Micros;
+use kvorum_core::node::is_clock_off;
 use kvorum_core::ring::Member;
 
 const CHECK_EVERY: Micros = Micros::from_millis(100);
@@ -40,6 +41,7 @@ impl Failover {
         if cx.thread == 0 {
             self.announce(cx, sentinel, why.is_none());
         }
+        let why = why.or_else(|| why_passed_over(cx, sentinel));
         if std::mem::replace(&mut self.was_available, why.is_none()) {
             self.disconnect_at = Some(now + GRACE);
         }
@@ -55,23 +57,28 @@ impl Failover {
     /// A node without a majority cannot know who serves. It announces its losses when it has one again.
     fn announce(&mut self, cx: &Context<'_>, sentinel: &Sentinel, is_available: bool) {
         let Some(view) = cx.view.as_ref().filter(|view| has_majority(view)) else { return };
-        let serves = |member: &&Member| {
-            view.is_usable(member.id) && !member.leaving && (member.id != view.me || is_available)
+        let Some(master) = sentinel.master(cx, is_available) else { return };
+        let is_off = |id| is_clock_off(cx.now, view, id) && !is_clock_off(cx.now, view, master.member);
+        let names_itself = |member: &&Member| {
+            view.is_usable(member.id) && !member.leaving && member.id != view.me && !is_off(member.id)
         };
-        // The successor comes first.
-        let named: Vec<String> = if cx.is_one_server() {
-            sentinel.master(cx, is_available).map(|master| master.address).into_iter().collect()
-        } else {
-            let mut serving: Vec<_> = view.topology.members.iter().filter(serves).collect();
-            serving.sort_by_key(|member| member.id != view.me);
-            serving.into_iter().map(|member| member.listen.clone()).collect()
-        };
-        let Some(successor) = named.first() else { return };
+        let mut named = vec![master.address.clone()];
+        if !cx.is_one_server() {
+            let others = view.topology.members.iter().filter(|member| member.id != master.member);
+            named.extend(others.filter(names_itself).map(|member| member.listen.clone()));
+        }
         for address in self.named.iter().filter(|address| !named.contains(address)) {
             sentinel
                 .channels
-                .publish(&sentinel.switch_event(address, successor), |client| cx.shared.wake(client));
+                .publish(&sentinel.switch_event(address, &master.address), |client| cx.shared.wake(client));
         }
         self.named = named;
     }
+}
+
+/// Says why clients should leave a node that is available, if its clock is off and it names another node.
+fn why_passed_over(cx: &Context<'_>, sentinel: &Sentinel) -> Option<&'static str> {
+    let view = cx.view.as_ref().filter(|view| is_clock_off(cx.now, view, view.me))?;
+    let master = sentinel.master(cx, true)?;
+    (!is_clock_off(cx.now, view, master.member)).then_some("the clock of this node is off from most members")
 }

@@ -13,6 +13,7 @@ use crate::pubsub::{Changes, Count, Counts};
 use bytes::Bytes;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::data::KeyCount;
+use kvorum_core::node::is_clock_off;
 use kvorum_core::ring::{ClusterView, Liveness};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -137,7 +138,7 @@ impl StateSender {
             let sentinel = cx.shared.settings.sentinel.as_ref().map(|own| SentinelPort {
                 name: own.name.clone(),
                 address: own.address.clone(),
-                serves: cx.why_unavailable().is_none(),
+                serves: cx.why_unavailable().is_none() && !is_clock_off(cx.now, view, view.me),
             });
             if sentinel != self.sentinel {
                 updates.push(StateUpdate::Sentinel(sentinel.clone()));

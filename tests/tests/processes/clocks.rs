@@ -47,7 +47,7 @@ fn set_clock(node: &Node, hours: i64) {
 }
 
 /// The same for a node that runs.
-fn shift(node: &Node, hours: i64) {
+pub fn shift(node: &Node, hours: i64) {
     set_clock(node, hours);
     let time = node.client().ask(&["TIME"]).unwrap().items()[0].text().unwrap();
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs() as i64;

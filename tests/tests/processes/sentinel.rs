@@ -1,15 +1,18 @@
 //! The Sentinel port. `queues` and `recipes` have real clients that fail over through it.
 
 use crate::access::certificates;
+use crate::clocks::{make_shiftable, shift};
 use crate::stock_clients::run;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::network::far::{FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
-use kvorum_tests::node::{Node, PATIENCE, complaint, free_address};
+use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
+use kvorum_tests::{http, say};
 use rustix::process::Signal;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 const VARIABLE: &str = "KVORUM_LISTEN_SENTINEL";
 
@@ -227,4 +230,95 @@ fn the_loopback_address_of_another_machine_is_neither_named_nor_listed() {
             assert_eq!((master_of(&cluster[1]), others_of(&cluster[1])), (address_of(&cluster[1]), vec![]));
         },
     );
+}
+
+/// Starts three nodes in order, of which the first has a clock that can be shifted, and runs that binary if one is given.
+fn start_with_shiftable_first(mode: &str, first_binary: Option<PathBuf>) -> Cluster {
+    let mut cluster = Cluster::empty();
+    for index in 0..3 {
+        let node = cluster.add(&["--partitions", "64", "--mode", mode]);
+        node.variables.push((VARIABLE, free_address().to_string()));
+        if index == 0 {
+            make_shiftable(node);
+            node.binary = first_binary.clone().unwrap_or_else(binary);
+            node.spawn(&["--bootstrap"]);
+        } else {
+            cluster.spawn(index);
+        }
+        cluster.wait_whole();
+    }
+    cluster
+}
+
+/// Waits until each node names the one at that index.
+fn wait_until_they_name(cluster: &Cluster, masters: &[(usize, usize)]) {
+    for (asked, master) in masters {
+        until_true(PATIENCE, &format!("node {asked} names node {master}"), || {
+            // A node may disconnect this client with its others.
+            let reply = connect(&cluster[*asked]).ask(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"]);
+            reply.is_ok_and(|reply| reply == address_of(&cluster[*master]))
+        });
+    }
+}
+
+fn listen_for_switches(node: &Node) -> Client {
+    let mut listener = connect(node);
+    ask(&mut listener, "SUBSCRIBE +switch-master");
+    // The node looks at its members ten times a second, and has to have seen the one that it gives up.
+    assert_eq!(ask(&mut node.client(), "BLPOP jobs 0.3"), Reply::Null);
+    listener
+}
+
+fn wait_for_switch(listener: &mut Client, from: &Node, to: &Node) {
+    let event = format!("mymaster 127.0.0.1 {} 127.0.0.1 {}", from.listen.port(), to.listen.port());
+    while listener.receive().unwrap().items()[2] != Reply::bulk(&event) {}
+}
+
+#[test]
+fn no_sentinel_names_a_node_whose_clock_is_off_until_it_is_right_again() {
+    let cluster = start_with_shiftable_first("redis", None);
+    for hours in [-1, 1] {
+        wait_until_they_name(&cluster, &[(0, 0), (1, 0), (2, 0)]);
+        let [mut own, mut other] = [0, 2].map(|index| listen_for_switches(&cluster[index]));
+        let mut client = cluster[0].client();
+        shift(&cluster[0], hours);
+        wait_for_switch(&mut own, &cluster[0], &cluster[1]);
+        wait_for_switch(&mut other, &cluster[0], &cluster[1]);
+        assert!(client.is_closed(), "its clients have to ask again");
+        wait_until_they_name(&cluster, &[(0, 1), (1, 1), (2, 1)]);
+        until_true(PATIENCE, "the master takes an expiry", || {
+            ask(&mut cluster[1].client(), "SET session 1 EX 100") == Reply::ok()
+        });
+        assert_eq!(ask(&mut connect(&cluster[1]), "SENTINEL REPLICAS mymaster"), Reply::Array(vec![]));
+        until_true(PATIENCE, "it is ready", || http::get(cluster[0].admin, "/readyz").unwrap().status == 200);
+        shift(&cluster[0], 0);
+        wait_for_switch(&mut other, &cluster[1], &cluster[0]);
+    }
+}
+
+#[test]
+fn a_node_of_a_sharded_cluster_names_another_while_its_clock_is_off() {
+    let cluster = start_with_shiftable_first("strong", None);
+    wait_until_they_name(&cluster, &[(0, 0), (1, 1), (2, 2)]);
+    let (mut listener, mut client) = (listen_for_switches(&cluster[2]), cluster[0].client());
+    shift(&cluster[0], 1);
+    wait_for_switch(&mut listener, &cluster[0], &cluster[2]);
+    assert!(client.is_closed(), "its clients have to ask again");
+    wait_until_they_name(&cluster, &[(0, 1), (1, 1), (2, 2)]);
+    shift(&cluster[0], 0);
+    wait_until_they_name(&cluster, &[(0, 0)]);
+}
+
+// Tier: long
+#[test]
+fn a_released_node_whose_clock_is_off_is_not_named_although_it_says_that_it_serves() {
+    let Some(former) = std::env::var_os("KVORUM_FORMER_BIN") else {
+        return say("SKIPPED: KVORUM_FORMER_BIN does not name the server of the last release");
+    };
+    let cluster = start_with_shiftable_first("redis", Some(former.into()));
+    wait_until_they_name(&cluster, &[(1, 0), (2, 0)]);
+    shift(&cluster[0], -1);
+    wait_until_they_name(&cluster, &[(1, 1), (2, 1)]);
+    shift(&cluster[0], 0);
+    wait_until_they_name(&cluster, &[(1, 0), (2, 0)]);
 }

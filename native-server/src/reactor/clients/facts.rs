@@ -7,6 +7,7 @@ use crate::command::{
 use crate::reactor::context::Context;
 use crate::reactor::readiness::{has_majority, why_unavailable};
 use crate::reactor::{Mail, SharedShard};
+use kvorum_core::base::Now;
 use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,6 +26,9 @@ impl NodeFacts for Context<'_> {
     fn why_unavailable(&self) -> Option<&'static str> {
         let is_cut_off = !self.view.as_ref().is_some_and(|view| has_majority(view));
         why_unavailable(self.shared).or(is_cut_off.then_some("this node reaches no majority of the members"))
+    }
+    fn now(&self) -> Now {
+        self.shared.clock.now()
     }
     fn now_us(&self) -> u64 {
         self.shared.clock.now().wall.0
