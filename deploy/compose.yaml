@@ -17,7 +17,8 @@ x-node: &node
     KVORUM_LISTEN_SENTINEL: "*:26379"
     KVORUM_PASSWORD_FILE: /secrets/password
     KVORUM_MEMORY: 256M
-    KVORUM_MODE: ${MODE:-available}
+    # Empty counts as not given, so a later start without MODE does not contradict the cluster.
+    KVORUM_MODE: ${MODE:-}
     # For `kvorum restore -` and `kvorum backup -`: the image has no /tmp.
     TMPDIR: /data
 

@@ -26,6 +26,8 @@ pub struct Tunables {
     pub slow_count_max: u32,
     /// What clients have set of those settings. It has no effect.
     pub encodings: [Option<i32>; ENCODING_COUNT],
+    /// `--mode`, if it is given. A running node only compares it with its cluster's.
+    pub given_mode: Option<&'static str>,
 }
 
 impl Tunables {

@@ -38,6 +38,9 @@ pub fn select(word: &[u8], view: Option<&ClusterView>) -> Result<KeyspaceId, Com
     let id = u8::try_from(integer(word)?).ok().map(KeyspaceId);
     // Without a view any is taken. After a refusal, a client that goes on would write to database 0.
     id.filter(|id| view.is_none_or(|view| view.topology.keyspace(*id).is_some())).ok_or_else(|| {
+        if view.is_some_and(|view| view.extension.settings.standalone) {
+            return err("DB index is out of range");
+        }
         err("DB index is out of range: `kvorum keyspace list` shows the existing databases, `kvorum keyspace create` adds one, \
              and a cluster created with --mode redis has 0 to 15")
     })

@@ -18,7 +18,7 @@ pub use picture::{
     actors, dot_text, key_picture, node_picture, suspicions,
 };
 pub use problems::{
-    CATCHING_UP_SECONDS, Code, Disk, Facts, Problem, Severity, Unanswering, problems,
+    CATCHING_UP_SECONDS, Code, Disk, Facts, Problem, Severity, Unanswering, mode_of, problems,
 };
 pub use readiness::{Links, why_unavailable, why_unready};
 pub use remedy::Remedy;

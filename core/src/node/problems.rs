@@ -72,11 +72,13 @@ pub enum Code {
     CatchingUp,
     /// Its disk has no room for the copy that it needs.
     NoRoomToCatchUp,
+    /// The node was given another `--mode` than its cluster has.
+    ModeIgnored,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 19] = {
+    pub const ALL: [Code; 20] = {
         use Code::*;
         [
             NoMember,
@@ -98,6 +100,7 @@ impl Code {
             SecondCluster,
             CatchingUp,
             NoRoomToCatchUp,
+            ModeIgnored,
         ]
     };
 
@@ -123,6 +126,7 @@ impl Code {
             Code::SecondCluster => "second-cluster",
             Code::CatchingUp => "catching-up",
             Code::NoRoomToCatchUp => "no-room-to-catch-up",
+            Code::ModeIgnored => "mode-ignored",
         }
     }
 }
@@ -251,6 +255,17 @@ pub struct Facts {
     pub reload_failures: Vec<String>,
     /// What its shards still lack.
     pub standing: Standing,
+    /// Its `--mode`, if it was given one.
+    pub given_mode: Option<&'static str>,
+}
+
+/// The `--mode` with which a cluster was created.
+pub fn mode_of(view: &ClusterView) -> &'static str {
+    match view.topology.keyspaces.first() {
+        _ if view.extension.settings.standalone => "redis",
+        Some(first) if first.mode == Mode::Strong => "strong",
+        _ => "available",
+    }
 }
 
 /// The problems of a node, the critical ones first. `view` is `None` until the node is a member.
@@ -274,6 +289,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
             list.0.extend(catching_up::problem(view, facts));
             list.of_clocks(now, view, &facts.name);
             list.of_removal(now, view, facts);
+            list.of_mode(view, facts);
         }
         None => list.critical(
             Code::NoMember,
@@ -606,6 +622,16 @@ impl List {
                 format!("{stays}, at {} for {} now", facts.name, duration(facts.uncollected_seconds)),
                 Remedy::SeeStatus,
             );
+        }
+    }
+
+    /// Other founding flags that differ are only logged. This one decides which commands work.
+    fn of_mode(&mut self, view: &ClusterView, facts: &Facts) {
+        let (name, mode) = (&facts.name, mode_of(view));
+        if let Some(given) = facts.given_mode.filter(|given| *given != mode) {
+            let message =
+                format!("{name} ignores its --mode {given}: the cluster was created with --mode {mode}");
+            self.warning(Code::ModeIgnored, message, Remedy::DropModeOrMove);
         }
     }
 }

@@ -76,6 +76,8 @@ pub enum Remedy {
     CheckLoneClock,
     /// Look what garbage collection waits for.
     SeeStatus,
+    /// Take `--mode` out of the settings, or move to a new cluster that has it.
+    DropModeOrMove,
 }
 
 impl fmt::Display for Remedy {
@@ -184,6 +186,10 @@ impl fmt::Display for Remedy {
             Remedy::SeeStatus => write!(
                 f,
                 "see `kvorum status`: garbage collection waits for a move, a refill or a member that refuses writes"
+            ),
+            Remedy::DropModeOrMove => write!(
+                f,
+                "restart it without that setting; or, as a mode cannot be changed, create a new cluster on empty data folders, and move the data with `kvorum export` and `kvorum import`"
             ),
         }
     }

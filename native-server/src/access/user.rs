@@ -32,6 +32,11 @@ pub struct User {
 }
 
 impl User {
+    /// Whether the password of `--password-file` logs it in.
+    pub fn logs_in_by_file(&self) -> bool {
+        self.is_on && self.takes_password_file
+    }
+
     pub(super) fn new(name: &str, id: u64) -> User {
         User { name: name.into(), id, ..User::default() }
     }

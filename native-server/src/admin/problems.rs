@@ -58,6 +58,7 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) ->
         reload_failures: crate::reloads::so_far().failures.into_iter().map(|(_, why)| why).collect(),
         is_behind_topology: shared.is_behind.load(Ordering::Relaxed),
         standing: standing(snapshots),
+        given_mode: shared.settings.tuning.get().given_mode,
     };
     problems(shared.clock.now(), view.as_deref(), &facts)
 }

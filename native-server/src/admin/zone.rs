@@ -9,6 +9,7 @@ const ASK_EVERY: Duration = Duration::from_millis(500);
 
 /// Asks until it is decided. That waits for partitions that move, also for those of this node's own join.
 pub async fn claim(admin: Admin, zone: String) {
+    let mut logged = String::new();
     loop {
         if let Some(view) = admin.shared.view() {
             let assignment = Assignment { member: view.me, what: Assigned::Zone(zone.clone()) };
@@ -20,7 +21,11 @@ pub async fn claim(admin: Admin, zone: String) {
                 Err(obstacle) if !obstacle.is_passing => {
                     return tracing::warn!("--zone {zone} is not applied: {}", obstacle.why);
                 }
-                _ => {}
+                Err(obstacle) if obstacle.why != logged => {
+                    tracing::info!("--zone {zone} is not applied yet: {}", obstacle.why);
+                    logged = obstacle.why;
+                }
+                Err(_) => {}
             }
         }
         tokio::time::sleep(ASK_EVERY).await;

@@ -1,9 +1,9 @@
 //! `kvorum config`: shows the settings of a server and where each comes from, and finds mistakes in them.
 
 use super::settings::{Settings, settings_of, unknown_variables};
-use super::{Cli, Command, DONE, MISTAKE, complain, say};
+use super::{Cli, DONE, MISTAKE, complain, say};
 use crate::server::{ServerOptions, memory};
-use clap::{Args, CommandFactory, Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Subcommand};
 use std::ffi::OsString;
 use std::fmt::Write;
 
@@ -108,12 +108,13 @@ pub fn reread() -> Result<Box<ServerOptions>, String> {
     options_of(&settings).map_err(|error| error.to_string().lines().next().unwrap_or_default().into())
 }
 
-fn options_of(settings: &Settings) -> Result<Box<ServerOptions>, clap::Error> {
+/// Parses the settings of a server.
+pub fn options_of(settings: &Settings) -> Result<Box<ServerOptions>, clap::Error> {
     let line = [OsString::from("kvorum"), "server".into()].into_iter().chain(settings.flags.iter().cloned());
-    match Cli::try_parse_from(line)?.command {
-        Command::Server(options) => Ok(options),
-        _ => unreachable!("the line begins with `server`"),
-    }
+    let parsed = Cli::command().try_get_matches_from(line)?;
+    let parsed = parsed.subcommand_matches("server").expect("the line begins with `server`");
+    let given = settings.given(&server_command(), parsed);
+    Ok(Box::new(ServerOptions { given, ..ServerOptions::from_arg_matches(parsed)? }))
 }
 
 /// Says what the parser says, and where the mistake is if it was not typed.

@@ -43,7 +43,7 @@ pub struct DemoOptions {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Mode {
-    /// A ring: database 0 is available, and database 1 is strong
+    /// A sharded cluster: database 0 is available, and database 1 is strong
     Available,
     /// One replicated Redis with 16 databases
     Redis,

@@ -279,8 +279,8 @@ fn parse() -> Result<Cli, u8> {
             complain(&why.message);
             why.status()
         })?;
-    line.extend(settings.flags.iter().cloned());
-    Cli::try_parse_from(line).map_err(|error| config::refuse(&error, &settings))
+    let options = config::options_of(&settings).map_err(|error| config::refuse(&error, &settings))?;
+    Ok(Cli { command: Command::Server(options) })
 }
 
 /// Says on stderr what went wrong.

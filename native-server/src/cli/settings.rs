@@ -3,8 +3,9 @@
 //! What the environment and the file say is put behind the flags, as if it had been typed there. So one parser checks all of
 //! it, and every flag is a setting without being named here.
 
+use crate::server::{Given, Origin};
 use crate::unusable::Unusable;
-use clap::{Arg, ArgAction, Command};
+use clap::{Arg, ArgAction, ArgMatches, Command};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
@@ -12,27 +13,6 @@ use toml::{Table, Value};
 
 /// The flag that names the file.
 const CONFIG: &str = "config";
-
-/// Where the value of a setting comes from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Origin {
-    /// A flag.
-    Flag,
-    /// A variable of the environment.
-    Variable(String),
-    /// The file.
-    File(PathBuf),
-}
-
-impl std::fmt::Display for Origin {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Origin::Flag => f.write_str("flag"),
-            Origin::Variable(name) => f.write_str(name),
-            Origin::File(path) => path.display().fmt(f),
-        }
-    }
-}
 
 /// The flags of a server with what was said elsewhere.
 #[derive(Debug, Default)]
@@ -130,6 +110,17 @@ impl Settings {
         }
         found
     }
+
+    /// The settings that were given, with their values among the parsed `flags`.
+    pub fn given(&self, server: &Command, parsed: &ArgMatches) -> Given {
+        let given = |(name, arg): (&str, &Arg)| {
+            let values = parsed.get_raw(arg.get_id().as_str())?;
+            let value = values.map(OsStr::to_string_lossy).collect::<Vec<_>>().join(",");
+            Some((name.to_owned(), (value, self.origins.get(name)?.clone())))
+        };
+        Given(settings_of(server).filter_map(given).collect())
+    }
+
     /// The flag that the parser complains about, and where its value comes from; `None` if it was typed.
     pub fn origin_of(&self, complaint: &clap::Error) -> Option<(String, &Origin)> {
         let about = complaint.get(clap::error::ContextKind::InvalidArg)?.to_string();

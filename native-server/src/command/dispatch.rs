@@ -1,6 +1,7 @@
 //! Where the data thread comes in with a command, and with the end of an admin call.
 
 use super::admin_call::{AdminCall, AdminCallDone};
+use super::arguments::CommandError;
 use super::node::NodeFacts;
 use super::plan::Plan;
 use super::session::Session;
@@ -11,6 +12,8 @@ use bytes::Bytes;
 use kvorum_core::base::Micros;
 use kvorum_core::command::{Answer, encode_response, is};
 use kvorum_core::data::{Expiry, Op};
+use kvorum_core::node::mode_of;
+use std::borrow::Cow;
 
 const NO_FEED: &str =
     "not done, try again: changes cannot be followed, because too few owners of some strong keys answer";
@@ -44,6 +47,7 @@ pub fn plan(
         }),
     };
     let mut plan = planned.unwrap_or_else(|error| {
+        let error = without_given_advice(error, node);
         out.error(error.code, &error.message);
         Plan::Answered
     });
@@ -51,6 +55,24 @@ pub fn plan(
         tracking::on_planned(spec, args, &mut plan, session, node);
     }
     (spec.map(|spec| spec.id), plan)
+}
+
+/// Some errors of the core end with the advice to use a cluster of `--mode redis`. A node that was given that flag, and is a
+/// member of another kind of cluster, says so instead.
+#[cold]
+fn without_given_advice(error: CommandError, node: &dyn NodeFacts) -> CommandError {
+    // Only a formatted message can hold words of the client.
+    let Cow::Borrowed(message) = error.message else { return error };
+    let Some((before, _)) = message.split_once("cluster created with --mode redis") else { return error };
+    let is_given = node.settings().tuning.get().given_mode == Some("redis");
+    let Some(mode) = node.view().map(|view| mode_of(view)).filter(|mode| is_given && *mode != "redis") else {
+        return error;
+    };
+    let rest = before.rsplit_once([',', ';']).map_or(before, |(rest, _)| rest);
+    let message = format!(
+        "{rest}; this node ignores its --mode, because its cluster was created with --mode {mode}: see `kvorum status`"
+    );
+    CommandError { code: error.code, message: message.into() }
 }
 
 /// The request for `GET key` and `SET key value`, which are most of all commands; `None` if [`plan`] has to be asked. Inlined, this builds

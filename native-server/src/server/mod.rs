@@ -3,6 +3,8 @@
 //!
 //! Read `options` first, then `run`, which calls the other parts.
 
+mod given;
+mod ignored;
 mod options;
 mod run;
 
@@ -25,6 +27,7 @@ mod restore;
 
 pub use check::{CheckOptions, check};
 pub use data_dir::DataDir;
+pub use given::{Given, Origin};
 pub use options::{ServerOptions, bytes_of, time_of};
 pub use recover::{RecoverOptions, recover};
 pub use reshard::{ReshardOptions, reshard};

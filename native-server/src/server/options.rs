@@ -2,6 +2,7 @@
 //! give instead.
 
 use super::advertise::{self, Advertise};
+use super::given::Given;
 use crate::access::Access;
 use crate::certificates::{Certificates, TlsOptions};
 use crate::tuning::Tunables;
@@ -28,13 +29,14 @@ const DISK_BYTES_MIN: u64 = 8 << 20;
 #[command(after_long_help = "\
 Examples:
   The first node of one replicated Redis:
-    kvorum server --data n1 --name n1 --bootstrap --mode redis
-  The first node of a new cluster:
+    kvorum server --data one-redis/n1 --name n1 --bootstrap --mode redis
+  The first node of a sharded cluster:
     kvorum server --data n1 --name n1 --bootstrap
-  A second and a third:
+  A second node:
     kvorum server --data n2 --name n2 --join 127.0.0.1:7381 \\
       --listen 127.0.0.1:7389 --admin 127.0.0.1:7390 --peer 127.0.0.1:7391
-To restart a node, use the same command. --bootstrap and --join are ignored then.
+To restart a node, use the same command. --bootstrap and --join are ignored then. A flag that is set
+at --bootstrap and differs from the cluster's is ignored too, with a warning in the log.
 
 Exit status: 0 stopped by SIGTERM or SIGINT, or drained; 1 a fatal error; 2 a mistake in the flags.")]
 pub struct ServerOptions {
@@ -84,31 +86,32 @@ pub struct ServerOptions {
     /// Replicas of each key (set at --bootstrap; cannot be changed)
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub n: u8,
-    /// Answers that a read waits for (set at --bootstrap; change it with `kvorum keyspace alter`)
+    /// Answers that a read of an available database 0 waits for (set at --bootstrap; change it with `kvorum keyspace alter`)
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub r: u8,
-    /// Acknowledgements that a write waits for (set at --bootstrap; change it with `kvorum keyspace alter`)
+    /// Acknowledgements that a write to an available database 0 waits for (set at --bootstrap; change it with `kvorum keyspace alter`)
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub w: u8,
-    /// Partitions of the ring, a power of two from 64 to 16384 (set at --bootstrap; cannot be changed)
+    /// Partitions over which the keys are spread, a power of two from 64 to 16384 (set at --bootstrap; cannot be changed)
     #[arg(long, default_value_t = 1024)]
     pub partitions: u16,
     /// How the owners of partitions are chosen (set at --bootstrap; cannot be changed)
     #[arg(long, default_value = "balanced")]
     pub placement: PlacementFlag,
-    /// With --placement ring: the virtual nodes of each member, from 1 to 1024 [default: 128]
+    /// With --placement ring: the virtual nodes of each member, from 1 to 1024 (set at --bootstrap; cannot be changed) [default: 128]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=i64::from(TOKEN_COUNT_MAX)))]
     pub tokens: Option<u16>,
-    /// How concurrent writes are resolved (set at --bootstrap; cannot be changed)
+    /// How concurrent writes to an available database 0 are resolved (set at --bootstrap; cannot be changed)
     #[arg(long, default_value = "lww")]
     pub resolve: ResolveFlag,
-    /// Consistency mode of database 0; database 1 is always strong (set at --bootstrap; cannot be changed)
+    /// Which databases the cluster begins with (set at --bootstrap; cannot be changed)
     #[arg(long, default_value = "available")]
     pub mode: ModeFlag,
     /// With --mode strong: all keys of database 0 share one journal, so any transaction or script is atomic. Its data must fit one node
+    /// (set at --bootstrap; cannot be changed)
     #[arg(long)]
     pub single: bool,
-    /// When a replica acknowledges a write (set at --bootstrap; change it with `kvorum keyspace alter`)
+    /// When a replica acknowledges a write to database 0, or with --mode redis to any database (set at --bootstrap; change it with `kvorum keyspace alter`)
     #[arg(long, default_value = "always")]
     pub durability: DurabilityFlag,
     /// Shards of this node, each with a data thread: a power of two up to 16. By default one for every 4 cores or every 256M of
@@ -143,7 +146,7 @@ pub struct ServerOptions {
     #[arg(long, default_value_t = 128, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(Tunables::SLOW_COUNT))]
     pub slowlog_max_len: u32,
     /// How long a node may be down before the others stop waiting for it; they refill its data when it returns. A number with
-    /// s, m, h or d, or `never`
+    /// s, m, h or d, or `never`. The shortest time of all running nodes counts
     #[arg(long, default_value = "1d", value_parser = AwayMax::parse, value_name = "TIME")]
     pub away_max: AwayMax,
     /// Log level: error, warn, info, debug or trace
@@ -170,6 +173,9 @@ pub struct ServerOptions {
     /// Allow addresses other than loopback without a password or, between nodes, without certificates
     #[arg(long)]
     pub insecure_without_auth: bool,
+    /// Which of all these were given, and where.
+    #[arg(skip)]
+    pub given: Given,
 }
 
 /// `--away-max`: `None` for never.
@@ -221,12 +227,23 @@ pub enum PlacementFlag {
 /// `--mode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum ModeFlag {
-    /// A write succeeds on any W reachable nodes; conflicts are resolved later
+    /// Sharded. In database 0 a write succeeds on any W reachable nodes, and conflicts are resolved later; database 1 is strong
     Available,
-    /// Linearizable; each request needs a majority of the key's owners
+    /// Sharded. Databases 0 and 1 are linearizable; each request needs a majority of the key's owners
     Strong,
     /// One replicated Redis: 16 databases, each strong and single. Programs need only its address
     Redis,
+}
+
+impl ModeFlag {
+    /// The value of the flag.
+    pub fn name(self) -> &'static str {
+        match self {
+            ModeFlag::Available => "available",
+            ModeFlag::Strong => "strong",
+            ModeFlag::Redis => "redis",
+        }
+    }
 }
 
 /// `--durability`.
@@ -332,6 +349,7 @@ impl ServerOptions {
             slow_us: self.slowlog_log_slower_than,
             slow_count_max: self.slowlog_max_len,
             encodings: Default::default(),
+            given_mode: self.given.value("mode").map(|_| self.mode.name()),
         }
     }
     /// Finds what would make a start fail, without opening a port or the data folder.
@@ -374,7 +392,7 @@ impl ServerOptions {
     /// What does not fit, in one sentence with what to do.
     pub fn check(&self, addresses: Addresses) -> Result<Addresses, String> {
         if self.single && self.mode == ModeFlag::Available {
-            return Err("only a strong keyspace can be single: give --mode strong with --single".into());
+            return Err("only a strong database can be single: give --mode strong with --single".into());
         }
         if self.tokens.is_some() && self.placement != PlacementFlag::Ring {
             return Err("only the ring has tokens: give --placement ring with --tokens".into());
@@ -382,23 +400,13 @@ impl ServerOptions {
         if self.mode == ModeFlag::Redis && self.resolve == ResolveFlag::Siblings {
             return Err("with --mode redis each key has one value: leave --resolve out".into());
         }
-        let (by_password, by_certificate) =
-            (("--password-file", self.password_file.is_some()), ("--certs", self.tls.is_on()));
-        let ports = [
-            ("listen", Some(addresses.listen), by_password),
-            ("listen-plain", addresses.plain, by_password),
-            ("listen-sentinel", addresses.sentinel, by_password),
-            ("admin", Some(addresses.admin), by_password),
-            ("peer", Some(addresses.peer), by_certificate),
-        ];
-        for (flag, address, (guard, is_guarded)) in ports {
-            let reachable = address.filter(|address| !address.ip().is_loopback());
-            if let Some(address) = reachable.filter(|_| !is_guarded && !self.insecure_without_auth) {
-                return Err(format!(
-                    "--{flag} {address} can be reached from other machines without authentication: give {guard}, listen on \
-                     127.0.0.1, or use --insecure-without-auth on a trusted network"
-                ));
-            }
+        if let Some((flag, address, guard)) =
+            self.unguarded_port(addresses).filter(|_| !self.insecure_without_auth)
+        {
+            return Err(format!(
+                "--{flag} {address} can be reached from other machines without authentication: give {guard}, listen on \
+                 127.0.0.1, or use --insecure-without-auth on a trusted network"
+            ));
         }
         if !self.partitions.is_power_of_two()
             || !(PARTITION_COUNT_MIN..=PARTITION_COUNT_MAX).contains(&self.partitions)
@@ -432,6 +440,23 @@ impl ServerOptions {
         }
         Ok(addresses)
     }
+
+    /// The first port that other machines can use without authentication: its flag, its address, and the flag that would guard it.
+    pub fn unguarded_port(&self, addresses: Addresses) -> Option<(&'static str, SocketAddr, &'static str)> {
+        let (by_password, by_certificate) =
+            (("--password-file", self.password_file.is_some()), ("--certs", self.tls.is_on()));
+        let ports = [
+            ("listen", Some(addresses.listen), by_password),
+            ("listen-plain", addresses.plain, by_password),
+            ("listen-sentinel", addresses.sentinel, by_password),
+            ("admin", Some(addresses.admin), by_password),
+            ("peer", Some(addresses.peer), by_certificate),
+        ];
+        ports.into_iter().find_map(|(flag, address, (guard, is_guarded))| {
+            Some((flag, address.filter(|address| !address.ip().is_loopback() && !is_guarded)?, guard))
+        })
+    }
+
     /// Whether passwords and data go over a network as they are.
     pub fn is_readable_by_others(&self, addresses: Addresses) -> bool {
         let plain = match self.tls.is_on() {
@@ -481,7 +506,12 @@ impl ServerOptions {
         if let Some(seed) = &self.join {
             return Some(Start::Join { seed: seed.clone() });
         }
-        self.bootstrap.then_some(Start::Bootstrap(Birth {
+        self.bootstrap.then(|| Start::Bootstrap(self.birth(lineage)))
+    }
+
+    /// The cluster that these flags would create.
+    pub fn birth(&self, lineage: u64) -> Birth {
+        Birth {
             lineage,
             partitions: self.partitions,
             placement: match self.placement {
@@ -507,7 +537,7 @@ impl ServerOptions {
             is_single: self.single,
             is_standalone: self.mode == ModeFlag::Redis,
             keyspaces: if self.mode == ModeFlag::Redis { KEYSPACE_COUNT_MAX } else { 1 },
-        }))
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use super::data_dir::cannot_open;
 use super::files::{self, FileShares};
 use super::memory;
 use super::options::{Addresses, ModeFlag};
-use super::{DataDir, ServerOptions, advertise, early_http, stop_mark};
+use super::{DataDir, ServerOptions, advertise, early_http, ignored, stop_mark};
 use crate::access::Access;
 use crate::admin::{self, Hub};
 use crate::budget::Budget;
@@ -15,7 +15,7 @@ use crate::certificates::Certificates;
 use crate::clock::Clock;
 use crate::command::local::new_lineage;
 use crate::command::{NodeSettings, Sentinel};
-use crate::disk::{Disk, Quota};
+use crate::disk::{Disk, Quota, space_of};
 use crate::member_states::MemberStates;
 use crate::pubsub::Channels;
 use crate::reactor::{
@@ -31,6 +31,7 @@ use kvorum_core::data::{CatchUpLimits, Config as ShardConfig, Input as ShardInpu
 pub use kvorum_core::data::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
 use kvorum_core::message::Protocols;
+use kvorum_core::ring::Folder;
 use kvorum_core::storage::Storage;
 use kvorum_core::version::SKEW_MS_MAX;
 use mio::{Poll, Waker};
@@ -55,6 +56,12 @@ const MEMTABLE_BYTES_MAX: u64 = 64 << 20;
 /// How long work on the disk is waited for at the end, and how often it is asked for.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 const CLOSE_PAUSE: Duration = Duration::from_millis(5);
+
+/// How often a start looks whether the node knows its cluster.
+const VIEW_PAUSE: Duration = Duration::from_millis(20);
+/// The same signal within this time is no second one. A terminal signals the whole process group, so a wrapper that passes
+/// signals on, such as `npx`, `sudo` or `timeout`, delivers one Ctrl-C twice.
+const REPEAT_TIME: Duration = Duration::from_millis(500);
 
 /// The password and the certificates: what is read again on SIGHUP.
 type Secrets = (Access, Certificates);
@@ -108,7 +115,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let signals = watch_signals(
         running.clone(),
         (access.clone(), certificates.clone()),
-        options.config.as_ref().map(|_| reread),
+        options.config.as_ref().map(|_| (options.clone(), reread)),
     )?;
     certificates.watch().map_err(|error| format!("the certificates cannot be watched: {error}"))?;
     access.watch().map_err(|error| format!("the password file cannot be watched: {error}"))?;
@@ -143,6 +150,10 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     };
     let (shards, kept) = open_shards(&mut data, &shared, shares, options)?;
     shared.settings.store.get_or_init(|| data.store);
+    warn(ignored::on_this_node(options, addresses, space_of(data.root()).map(|space| space.total_bytes)));
+    if Control::was_member(&kept) {
+        note_return(options);
+    }
     let options = &choose_start(options, &shared, &kept);
     if options.bootstrap && !is_newborn && !Control::was_member(&kept) {
         heed_members(options, &shared, &sockets.peers, "no cluster was begun")?;
@@ -165,6 +176,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let admin =
         admin::start(shared.clone(), hub, sockets.admin, early_http.recv().unwrap_or_default(), admin_calls)?;
     super::systemd::notify("READY=1");
+    compare_with_cluster(options, &shared);
     // The panic has said where; nothing may be answered from a machine in an unknown state.
     let join = |thread: JoinHandle<_>| thread.join().unwrap_or_else(|_| std::process::abort());
     let stopped: Vec<Stopped> = threads.into_iter().map(join).collect();
@@ -180,6 +192,41 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     match shared.failure() {
         None => Ok(()),
         Some(message) => Err(message.into()),
+    }
+}
+
+fn warn(warnings: Vec<String>) {
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+}
+
+/// Says what becomes of the flags for an empty folder. A restart with the same command is usual, so this is no warning.
+fn note_return(options: &ServerOptions) {
+    let unless_moved = "is ignored, except to tell that node if this one has other addresses now";
+    let what = match &options.join {
+        Some(_) => format!("--join {unless_moved}"),
+        None if options.bootstrap => "--bootstrap is ignored".into(),
+        None if options.has_start() => format!("--bootstrap-with {unless_moved}"),
+        None => return,
+    };
+    tracing::info!(
+        "this data folder belongs to a cluster already: the node returns as the member it was. {what}"
+    );
+}
+
+/// Waits until the node is a member and has heard the others, and logs the settings that its cluster overrides.
+fn compare_with_cluster(options: &ServerOptions, shared: &Shared) {
+    while shared.stage() == Stage::Running {
+        if let Some(view) = shared.view().filter(|view| view.folder != Folder::Unchecked) {
+            warn(ignored::in_cluster(options, &view));
+            // The manual advises to switch `default` off, so this is no warning.
+            if let Some(note) = ignored::of_password(options, &shared.settings.access) {
+                tracing::info!("{note}");
+            }
+            return;
+        }
+        std::thread::sleep(VIEW_PAUSE);
     }
 }
 
@@ -254,15 +301,18 @@ fn heed_members(
 
 fn share_files(options: &ServerOptions, open_max: u64, shard_count: u8) -> FileShares {
     let shares = FileShares::of(open_max, shard_count, options.max_connections);
-    if shares.clients < options.max_connections {
+    check_connections(options, open_max, shares.clients);
+    shares
+}
+
+fn check_connections(options: &ServerOptions, open_max: u64, taken: u32) {
+    if taken < options.max_connections {
         tracing::warn!(
-            "--max-connections {} is more than the limit of {open_max} open files allows: {} clients are taken; raise the limit \
-             (ulimit -n, LimitNOFILE) for more",
+            "--max-connections {} is more than the limit of {open_max} open files allows: {taken} clients are taken; raise the \
+             limit (ulimit -n, LimitNOFILE) for more",
             options.max_connections,
-            shares.clients
         );
     }
-    shares
 }
 
 struct Sockets {
@@ -491,15 +541,8 @@ fn control(
     let is_member = Control::was_member(&kept);
     check_name(&kept, settings.store(), settings)?;
     let start = match (options.start(new_lineage(random()?)), is_member) {
-        (Some(_), true) => {
-            tracing::info!(
-                "this data folder belongs to a cluster already: the node returns as the member it was. --bootstrap is \
-                 ignored; --join is asked only if this node has other addresses now"
-            );
-            Start::Join { seed: options.join.clone().unwrap_or_default() }
-        }
+        (_, true) => Start::Join { seed: options.join.clone().unwrap_or_default() },
         (Some(start), false) => start,
-        (None, true) => Start::Join { seed: String::new() },
         (None, false) => return Err(homeless()),
     };
     let mut config = ControlConfig {
@@ -608,27 +651,39 @@ fn close_shards(shared: &Arc<Shared>) {
     }
 }
 
+/// Puts in force what a running node can change of the settings that it has read again, and warns of the rest.
+fn reload(started: &ServerOptions, reread: &ServerOptions, shared: &Shared) {
+    shared.settings.tuning.set(reread.tunables());
+    check_connections(reread, files::raise_limit(), shared.settings.tuning.connections_limit);
+    warn(ignored::until_restart(started, reread));
+    if let Some(view) = shared.view() {
+        warn(ignored::in_cluster(reread, &view));
+    }
+}
+
 /// The first SIGTERM or SIGINT ends the node in order, the second at once. While it still reads its data there is nothing
 /// to end: a start can be broken off anywhere. SIGHUP has the secrets and the file of settings read again; a node without
 /// any of them ends, as most programs do.
 fn watch_signals(
     running: Arc<OnceLock<Arc<Shared>>>,
     (access, certificates): Secrets,
-    reread: Option<Reread>,
+    settings: Option<(ServerOptions, Reread)>,
 ) -> Result<signal_hook::iterator::Handle, String> {
     use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
     let failed = |error: std::io::Error| format!("signals cannot be watched: {error}");
     let mut signals = signal_hook::iterator::Signals::new([SIGTERM, SIGINT]).map_err(failed)?;
-    if access.has_file() || certificates.is_on() || reread.is_some() {
+    if access.has_file() || certificates.is_on() || settings.is_some() {
         signals.add_signal(SIGHUP).map_err(failed)?;
     }
     let handle = signals.handle();
     let watch = move || {
+        let mut first: Option<(i32, Instant)> = None;
         for signal in signals.forever() {
             if signal == SIGHUP {
-                let tune = reread.zip(running.get()).map_or(Ok(()), |(reread, shared)| {
-                    reread().map(|options| shared.settings.tuning.set(options.tunables()))
-                });
+                let tune =
+                    settings.as_ref().zip(running.get()).map_or(Ok(()), |((started, reread), shared)| {
+                        reread().map(|options| reload(started, &options, shared))
+                    });
                 let outcomes = [
                     (Part::Password, access.renew().map_err(String::from)),
                     (Part::Certificates, certificates.renew().map_err(String::from)),
@@ -647,6 +702,10 @@ fn watch_signals(
                 crate::log::stderr().flush();
                 std::process::exit(0);
             };
+            if first.is_some_and(|(first, at)| first == signal && at.elapsed() < REPEAT_TIME) {
+                continue;
+            }
+            first.get_or_insert((signal, Instant::now()));
             let stage = if shared.stage() == Stage::Running { Stage::Stopping } else { Stage::Now };
             tracing::info!(
                 "signal {signal}: {}",

@@ -61,6 +61,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("reload-failed", "warning", "KvorumProblem"),
     ("catching-up", "warning", "KvorumCatchUpStalled"),
     ("no-room-to-catch-up", "critical", "KvorumCriticalProblem"),
+    ("mode-ignored", "warning", "KvorumProblem"),
 ];
 
 /// The first scrape that contains all these texts, with the series `up` that Prometheus adds.

@@ -76,6 +76,7 @@ mod field_expiry;
 mod flush;
 mod following;
 mod from_redis;
+mod ignored_flags;
 mod import;
 mod interrupted_backups;
 mod scheduled_backups;

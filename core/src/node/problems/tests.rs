@@ -151,3 +151,18 @@ fn the_disk_and_the_certificate_are_problems_before_they_fail() {
         [(Code::DiskFull, Severity::Critical), (Code::Certificate, Severity::Warning)]
     );
 }
+
+#[test]
+fn a_given_mode_is_a_problem_only_if_the_cluster_has_another() {
+    let mut redis = cluster(3);
+    Arc::make_mut(&mut redis.extension).settings.standalone = true;
+    let codes = |view: Option<&ClusterView>, given_mode| {
+        let list = problems(NOW, view, &Facts { given_mode, ..Facts::default() });
+        list.iter().map(|problem| problem.code).collect::<Vec<_>>()
+    };
+    for (view, mode) in [(&cluster(3), "available"), (&redis, "redis")] {
+        assert_eq!([codes(Some(view), None), codes(Some(view), Some(mode))], [[], []]);
+        assert_eq!(codes(Some(view), Some("strong")), [Code::ModeIgnored]);
+    }
+    assert_eq!(codes(None, Some("redis")), [Code::NoMember]);
+}

@@ -109,7 +109,10 @@ impl World {
             | Remedy::CorrectWrongClock
             | Remedy::CheckClocksOrMove => {}
             // Only a server has these problems.
-            Remedy::FinishUpgrade | Remedy::CorrectFile | Remedy::RenewCertificate => {}
+            Remedy::FinishUpgrade
+            | Remedy::CorrectFile
+            | Remedy::RenewCertificate
+            | Remedy::DropModeOrMove => {}
         }
         false
     }

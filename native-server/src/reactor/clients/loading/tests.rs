@@ -32,6 +32,7 @@ impl Node {
             slow_us: -1,
             slow_count_max: 0,
             encodings: Default::default(),
+            given_mode: None,
         };
         let settings = NodeSettings {
             starts_standalone: false,
