@@ -18,7 +18,7 @@ struct Demo {
 }
 
 /// Returns the addresses for the clients of three nodes, with all ports between them free.
-fn three_addresses() -> [SocketAddr; 3] {
+pub fn three_addresses() -> [SocketAddr; 3] {
     loop {
         let all: Vec<SocketAddr> = (0..23).map(|_| free_address()).collect();
         if all.is_sorted_by(|one, next| one.port() + 1 == next.port()) {

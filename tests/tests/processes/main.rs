@@ -102,6 +102,7 @@ mod full_disk;
 mod import_sources;
 mod incomplete_backups;
 mod last_copies;
+mod launcher;
 mod lost_disks;
 mod moving_in;
 mod moving_out;
