@@ -12,12 +12,14 @@
 mod collection;
 mod groups;
 mod held;
+mod long_string;
 mod rows;
 mod users;
 
 pub use collection::{Collection, Elements, FieldEnd, Kind};
 pub use groups::{Consumer, Group};
-pub use held::{About, Cache, Held, Keyspace, Place};
+pub use held::{About, Cache, Evict, Held, Keyspace, Place};
+pub use long_string::LongString;
 pub use rows::{Row, Text, ask, series_pair};
 pub use users::User;
 

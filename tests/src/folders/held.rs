@@ -5,7 +5,7 @@
 
 use super::rows::{self, Row, ask};
 use super::users::User;
-use crate::cluster::Status;
+use crate::cluster::{PartitionStatus, Status};
 use crate::http;
 use crate::node::{Node, PATIENCE};
 use crate::resp::{Client, Reply};
@@ -62,6 +62,12 @@ pub struct About {
     /// The value of `notify-keyspace-events`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub events: String,
+    /// The tokens of each member, if the cluster was made with `--placement ring`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tokens: Option<u16>,
+    /// The owners of each partition, with blanks between their names. Only a ring at rest lists them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub owners: Vec<String>,
 }
 
 /// The settings of a keyspace, as `GET /status` has them.
@@ -97,6 +103,20 @@ pub struct Cache {
     pub bytes_max: u64,
     /// The value of `--ttl-max`.
     pub ttl_max_ms: u64,
+    /// The value of `--evict`.
+    #[serde(default)]
+    pub evict: Evict,
+}
+
+/// Which keys a cache evicts first.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Evict {
+    /// Those that expire first, as in all caches of format 3.
+    #[default]
+    Soonest,
+    /// Any that expire.
+    Random,
 }
 
 /// Any line but the first.
@@ -118,7 +138,16 @@ struct Decided {
     caches: BTreeMap<u8, Cache>,
     #[serde(default)]
     standalone: bool,
+    #[serde(default)]
+    tokens: Option<u16>,
     nodes: Vec<Place>,
+    partitions: Vec<PartitionStatus>,
+}
+
+impl Decided {
+    fn owners(&self) -> Vec<String> {
+        self.partitions.iter().map(|partition| partition.owners.join(" ")).collect()
+    }
 }
 
 /// What folders must hold.
@@ -175,13 +204,17 @@ impl Held {
         self.about.proof = proof;
         self
     }
-    /// Compares all of it with what this node serves: keyspaces, zones, users and keys.
+    /// Compares all of it with what this node serves: keyspaces, placement, zones, users and keys.
     pub fn check(&self, node: &Node) {
         let decided = self.decided(node);
         if !self.keyspaces.is_empty() {
             assert_eq!(decided.databases, self.keyspaces, "the keyspaces differ");
         }
         assert_eq!(decided.standalone, self.about.is_standalone, "the mode differs");
+        assert_eq!(decided.tokens, self.about.tokens, "the placement differs");
+        if !self.about.owners.is_empty() {
+            assert_eq!(decided.owners(), self.about.owners, "the owners differ");
+        }
         assert_eq!(self.events(node), self.about.events, "the notifications differ");
         for place in &self.about.nodes {
             let found = decided.nodes.iter().find(|found| found.name == place.name);
@@ -226,12 +259,19 @@ impl Held {
             self.change(node, id, text);
         }
     }
-    /// Lists the keyspaces, the mode and the notifications as this node has them.
+    /// Lists the keyspaces, the mode, the placement and the notifications as this node has them.
     pub fn note_keyspaces(&mut self, node: &Node) {
         let decided = self.decided(node);
         (self.keyspaces, self.about.is_standalone) = (decided.databases, decided.standalone);
+        self.about.tokens = decided.tokens;
         self.about.events = self.events(node);
     }
+
+    /// Lists the owners of each partition as this node has them.
+    pub fn note_owners(&mut self, node: &Node) {
+        self.about.owners = self.decided(node).owners();
+    }
+
     /// A connection with all rights, in this keyspace.
     pub fn client(&self, node: &Node, id: u8) -> Client {
         let mut client = node.client();
@@ -278,6 +318,7 @@ impl Held {
     }
     fn decided(&self, node: &Node) -> Decided {
         let mut decided: Decided = until(PATIENCE, "the node tells its status", || self.status(node)).0;
+        decided.tokens = decided.tokens.filter(|count| *count > 0);
         for keyspace in &mut decided.databases {
             keyspace.is_single = decided.single_databases.contains(&keyspace.id);
             keyspace.cache = decided.caches.get(&keyspace.id).copied();

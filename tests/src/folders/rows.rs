@@ -1,6 +1,7 @@
 //! The keys of one keyspace as a list names them, and how a client compares them with what a node serves.
 
 use super::collection::{Collection, Elements, Kind, shown};
+use super::long_string::LongString;
 use crate::node::PATIENCE;
 use crate::resp::{Client, Reply};
 use crate::wait::until;
@@ -68,6 +69,8 @@ pub enum Row {
         /// The value is these, one after the other. None is empty.
         parts: Vec<Text>,
     },
+    /// A string of over 16 MiB.
+    Long(LongString),
     /// A number in a strong keyspace, which `INCR` goes on from.
     Counter {
         /// Its key.
@@ -151,6 +154,10 @@ pub(super) fn check(rows: &[Row], client: &mut Client) {
                 }
                 assert!(ask(client, &[b"GET", &name]) == Reply::Bulk(whole), "the whole of {key:?}");
                 there.insert(name);
+            }
+            Row::Long(string) => {
+                string.check(client);
+                there.insert(string.key.bytes());
             }
             Row::Counter { key, counted } => {
                 assert_eq!(
@@ -245,6 +252,7 @@ pub(super) fn change(rows: &mut Vec<Row>, client: &mut Client, is_strong: bool, 
                 let length = parts.iter().map(|part| part.bytes().len() as i64).sum();
                 assert_eq!(ask(client, &[b"APPEND", &key.bytes(), bytes]), Reply::Integer(length), "{key:?}");
             }
+            (Row::Long(string), _) => string.change(client, text),
             (Row::Counter { key, counted }, _) => {
                 *counted += 1;
                 assert_eq!(ask(client, &[b"INCR", &key.bytes()]), Reply::Integer(*counted), "{key:?}");

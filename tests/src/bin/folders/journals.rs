@@ -178,7 +178,8 @@ pub fn backup_folder(site: &Site) -> Held {
     let held = back_up(site, &site.root.join("backup").display().to_string(), fill_for_backup).0;
     let manifest = std::fs::read(site.root.join("backup/manifest.json")).expect("it has a manifest");
     let manifest: serde_json::Value = serde_json::from_slice(&manifest).expect("it is JSON");
-    assert_eq!(manifest["format"], site.format, "{manifest}");
+    // A backup names the oldest format that reads it, and format 4 has not changed that of collections.
+    assert_eq!(manifest["format"], site.format.min(3), "{manifest}");
     held
 }
 

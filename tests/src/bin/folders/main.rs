@@ -4,8 +4,8 @@
 //! KVORUM_BIN=PATH folders OUT [NAME…]    OUT/NAME.tar.gz and OUT/NAME.jsonl, written by the kvorum at PATH; all without NAME
 //! ```
 //!
-//! Only format 2 has the folders of an upgrade from registers. They also need `KVORUM_FORMER_BIN`, a kvorum
-//! of format 1.
+//! The folders of an unfinished upgrade belong to one format each. They also need `KVORUM_FORMER_BIN`, a kvorum
+//! of the format before.
 //!
 //! `CONTRIBUTING.md` says when. `tests/formats` opens what is in `tests/data`.
 
@@ -17,8 +17,10 @@ mod structures;
 mod writer;
 
 mod available;
+mod hash_ring;
 mod interrupted;
 mod journals;
+mod large;
 mod modes;
 mod moving;
 mod strong;
@@ -32,8 +34,8 @@ use stored::Stored;
 
 type Make = fn(&Site) -> Held;
 
-/// The name of each, which hundred of its format's ports it has, and what makes it. Folders of several members have ports of
-/// their own, so that their tests run side by side. Lone nodes and backups are tested at other ports.
+/// The name of each, which hundred of its format's ports it has, and what makes it. Folders of several members with
+/// different hundreds are tested side by side. Lone nodes and backups are tested at other ports.
 const ALL: &[(&str, u16, Make)] = &[
     ("newborn", 0, available::newborn),
     ("one-shard", 0, available::one_shard),
@@ -61,15 +63,22 @@ const ALL: &[(&str, u16, Make)] = &[
     ("killed-during-copy", 6, interrupted::killed_during_copy),
     ("killed-during-large-step", 0, interrupted::killed_during_large_step),
     ("members-killed-during-large-step", 9, interrupted::members_killed_during_large_step),
+    ("long-strings", 0, large::long_strings),
+    ("kept-steps", 1, large::kept_steps),
+    ("hash-ring", 3, hash_ring::hash_ring),
+    ("hash-ring-learner-killed", 5, hash_ring::learner_killed),
+    ("half-upgraded-during-move", 0, upgrading::half_upgraded_during_move),
     ("backups/three-members", 0, strong::backup),
     ("backups/collections", 0, journals::backup_folder),
     ("backups/collections-stream", 0, journals::backup_stream),
     ("backups/ring-structures", 0, modes::ring_backup),
     ("backups/redis-stream", 0, modes::redis_backup_stream),
+    ("backups/hash-ring", 0, hash_ring::backup),
 ];
 
-/// No later build works beside one of format 1.
-const ONLY_OF_FORMAT_2: [&str; 2] = ["half-upgraded", "killed-during-import"];
+/// These show the upgrade to one format, from the one before it.
+const ONLY_OF_FORMAT: [(&str, u32); 3] =
+    [("half-upgraded", 2), ("killed-during-import", 2), ("half-upgraded-during-move", 4)];
 
 /// Each format from 1 on has a thousand ports below this one. Tests and the system give out those above it.
 const PORTS_END: u16 = 22_000;
@@ -97,8 +106,8 @@ fn main() {
         if !names.is_empty() && !names.iter().any(|wanted| wanted == name) {
             continue;
         }
-        if format != 2 && ONLY_OF_FORMAT_2.contains(&name) {
-            kvorum_tests::say(format!("{name} is left out: only format 2 has it."));
+        if let Some((_, only)) = ONLY_OF_FORMAT.iter().find(|(it, only)| *it == name && *only != format) {
+            kvorum_tests::say(format!("{name} is left out: only format {only} has it."));
             continue;
         }
         let ports = PORTS_END - 1_000 * format as u16 + 100 * hundred;

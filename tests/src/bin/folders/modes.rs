@@ -81,8 +81,8 @@ pub fn redis_members_killed(site: &Site) -> Held {
     let mut nodes = redis_nodes(site, 3, &[]);
     let mut writer = Writer::at(&nodes[0]);
     fill_redis(&mut writer, &nodes[0]);
-    // n3 is the proposer of some of the databases.
-    (0..16).for_each(|id| writer.held.change(&nodes[2], id, "written by three"));
+    // n3 is the proposer of some of the databases. Changes of database 0 would make the archive too large.
+    (1..16).for_each(|id| writer.held.change(&nodes[2], id, "written by three"));
     nodes[2].kill();
     wait_down(&writer.held, &nodes[0], "n3");
     writer.held.change_all(&nodes[1], "written while n3 was down");

@@ -42,12 +42,7 @@ pub fn stopped_during_move(site: &Site) -> Held {
         if site.format >= 2 {
             writer.collections("");
         }
-        site.spawn_next(&mut nodes, SMALL);
-        // It stays frozen until the others have ended, so it gets no more than these.
-        freeze_when(&nodes[3..], "n4 has some partitions", || match Stored::of(&nodes[3])?.strong().len() {
-            count if count < SOME => Err(format!("only {count}")),
-            _ => Ok(()),
-        });
+        join_and_hang(site, &mut nodes);
         wait_down(&writer.held, &nodes[0], "n4");
         writer.held.change_all(&nodes[0], "written during the move");
         for node in &mut nodes[..3] {
@@ -57,26 +52,41 @@ pub fn stopped_during_move(site: &Site) -> Held {
         nodes[3].signal(Signal::CONT);
         nodes[3].terminate();
 
-        let (old, new) = (Stored::of(&nodes[0])?.strong(), Stored::of(&nodes[3])?.strong());
-        let moving = moving_partitions(&nodes[0]);
-        let (arrived, awaited): (Vec<JournalId>, Vec<_>) =
-            old.iter().filter(|(partition, _)| moving.contains(partition)).partition(|id| new.contains(*id));
-        let found = proof(&[
-            (moving.len(), "partitions that move in the topology of n1"),
-            (arrived.len(), "strong ones among them of which n4 has keys"),
-            (awaited.len(), "of which it has none"),
-        ])?;
-        // The writes during the move may have begun a few journals.
-        if awaited.len() < SOME {
-            return Err(found);
-        }
+        let found = move_proof(&nodes, site.format >= 4)?;
         let story = "Three members with strong keys. n4 joined and hung when it had some of its partitions. The others wrote \
                      on. All were stopped by SIGTERM.";
         Ok(writer.held(story, &nodes).with_proof(found))
     })
 }
 
-/// Asks a copy of the node's folder. Alone it cannot change the topology.
+/// Lets n4 join three members, and freezes it when it has some partitions.
+pub fn join_and_hang(site: &Site, nodes: &mut Vec<Node>) {
+    site.spawn_next(nodes, SMALL);
+    // It stays frozen until the others have ended, so it gets no more than these.
+    freeze_when(&nodes[3..], "n4 has some partitions", || match Stored::of(&nodes[3])?.strong().len() {
+        count if count < SOME => Err(format!("only {count}")),
+        _ => Ok(()),
+    });
+}
+
+/// Proves that the folders are in the middle of the move to n4, and that n4 is a learner or is none.
+pub fn move_proof(nodes: &[Node], is_learning: bool) -> Result<String, String> {
+    let first = Stored::of(&nodes[0])?;
+    let (old, new) = (first.strong(), Stored::of(&nodes[3])?.strong());
+    let moving = if first.decided.is_some() { first.moving() } else { moving_partitions(&nodes[0]) };
+    let (arrived, awaited): (Vec<JournalId>, Vec<_>) =
+        old.iter().filter(|(partition, _)| moving.contains(partition)).partition(|id| new.contains(*id));
+    let found = proof(&[
+        (moving.len(), "partitions that move in the topology of n1"),
+        (arrived.len(), "strong ones among them of which n4 has keys"),
+        (awaited.len(), "of which it has none"),
+    ])?;
+    let found = format!("{found}; n4 is a learner: {}", first.extension().is_learning);
+    // The writes during the move may have begun a few journals.
+    if awaited.len() < SOME || first.extension().is_learning != is_learning { Err(found) } else { Ok(found) }
+}
+
+/// For a folder whose topology has no file of its own. Asks a copy of the folder. Alone it cannot change the topology.
 fn moving_partitions(node: &Node) -> BTreeSet<u16> {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let (mut copy, archive) = (Node::new(dir.path(), &node.name, &[]), dir.path().join("copy.tar.gz"));

@@ -4,10 +4,12 @@
 
 use bytes::Bytes;
 use kvorum_core::base::Reader;
+use kvorum_core::data::peek_kept;
 use kvorum_core::lsm::{BlockCache, Db, Lookup, Options, ScanRange};
-use kvorum_core::message::{Ballot, StepId, Summary};
+use kvorum_core::message::{Ballot, Step, StepId, Summary};
+use kvorum_core::ring::{Extension, Topology};
 use kvorum_core::storage::{FileStorage, Shadow};
-use kvorum_core::value::{Held, Kind, RECORD_MARK, element_in, key_in};
+use kvorum_core::value::{Held, Kind, RECORD_MARK, element_in, is_flush, is_oversized, key_in};
 use kvorum_tests::node::Node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -32,6 +34,10 @@ pub struct Journal {
     pub is_copying: bool,
     /// How many records that copy has so far.
     pub copied_count: usize,
+    /// The size that its state names for them. Format 3 has not stored it.
+    pub copied_bytes: u64,
+    /// How many of the steps that it holds remove all records as one span.
+    pub flush_count: usize,
     /// How many records are in use.
     pub record_count: usize,
     /// How many records, in use or copied, are elements of collections.
@@ -77,6 +83,12 @@ pub struct Form {
 #[derive(Debug, Default)]
 pub struct Stored {
     pub format: u32,
+    /// The topology in force, if it has a file of its own.
+    pub decided: Option<(Topology, Extension)>,
+    /// Whether steps are kept for a backup.
+    pub is_pinned: bool,
+    /// For each string of over 16 MiB, whether the record of its key is in no table yet.
+    pub long_strings: Vec<bool>,
     pub journals: BTreeMap<JournalId, Journal>,
     /// The registers of format 1, by their keys.
     pub registers: BTreeMap<JournalId, BTreeMap<Bytes, Bytes>>,
@@ -111,12 +123,28 @@ impl Stored {
         let begun = self.journals.iter().filter(|(_, journal)| journal.applied > 0);
         begun.map(|(id, _)| id).chain(self.registers.keys()).copied().collect()
     }
+
+    /// The partitions that move to other owners.
+    pub fn moving(&self) -> BTreeSet<u16> {
+        let partitions = self.decided.iter().flat_map(|(topology, _)| (0..).zip(&topology.partitions));
+        partitions.filter(|(_, state)| !state.next.is_empty()).map(|(id, _)| id).collect()
+    }
+
+    /// The extension of its topology; the default if it has none.
+    pub fn extension(&self) -> Extension {
+        self.decided.as_ref().map(|(_, extension)| extension.clone()).unwrap_or_default()
+    }
+
     fn read(folder: &Path) -> Result<Stored, Box<dyn Error>> {
         let text = std::fs::read_to_string(folder.join("node"))?;
         let format = text.lines().next().and_then(|line| line.rsplit(' ').next()).unwrap_or_default();
         let mut stored = Stored { format: format.parse()?, ..Stored::default() };
         for shard in (0..).map(|index| folder.join(format!("shard-{index}"))).take_while(|it| it.is_dir()) {
             let (mut disk, mut cache) = (Shadow::of(FileStorage::open(shard)?), BlockCache::new(1 << 20));
+            // Only shard 0 has the slots of the control plane, and the topology is in the first.
+            if let [Some(bytes), ..] = peek_kept(&disk) {
+                stored.decided = Some(Topology::decode_extended(&mut Reader::new(&bytes))?);
+            }
             let (mut db, _) = Db::open(&mut disk, &mut cache, Options::default())?;
             let mut next = Some(Bytes::new());
             while let Some(from) = next {
@@ -157,13 +185,22 @@ impl Stored {
                 let _kept_bytes = reader.varint()?;
                 (journal.record_count, journal.is_copying) = (in_use, reader.remaining() > 0);
                 journal.copied_count = if journal.is_copying { in_last_copy } else { 0 };
+                if journal.is_copying {
+                    journal.copied_bytes = copied_bytes(reader)?;
+                }
             }
             [4, 1, ..] if key[5..] == [0; 8] => self.journals.entry(id(2)).or_default().is_applying = true,
             [4, 1, ..] => {
-                self.journals.entry(id(2)).or_default().accepted = u64::from_be_bytes(key[5..].try_into()?);
+                let reader = &mut Reader::new(record);
+                let _accepted_under = Ballot::decode(reader)?;
+                let step = Step::decode(record.slice(record.len() - reader.remaining()..))?;
+                let journal = self.journals.entry(id(2)).or_default();
+                journal.accepted = u64::from_be_bytes(key[5..].try_into()?);
+                journal.flush_count += usize::from(is_flush(&step.removed));
             }
             [4, 2, ..] => self.history_count += 1,
             [5, 9] => self.has_checkpoint = true,
+            [5, 11] => self.is_pinned = true,
             [0xfe, ..] => self.annotation_count += 1,
             _ => {}
         }
@@ -174,6 +211,8 @@ impl Stored {
         let Some(shape) = held.shape() else { return };
         if held.kind != Kind::Chunked {
             self.forms.insert(Form { kind: held.kind, is_large: shape.id > 0, is_in_log });
+        } else if is_oversized(shape.length) {
+            self.long_strings.push(is_in_log);
         }
         if shape.id > 0 {
             self.large.insert((journal, shape.id), (held.kind, false));
@@ -188,6 +227,15 @@ impl Stored {
             *self.structures.entry((structure, is_in_log)).or_default() += 1;
         }
     }
+}
+
+/// Reads the part of a journal's state about a copy under way. Returns 0 if that names no size.
+fn copied_bytes(reader: &mut Reader<'_>) -> Result<u64, Box<dyn Error>> {
+    let _heading = (StepId::decode(reader)?, Summary::decode(reader)?, StepId::decode(reader)?);
+    if reader.remaining() > 0 {
+        let _cursor = reader.owned()?;
+    }
+    Ok(if reader.remaining() > 0 { reader.varint()? } else { 0 })
 }
 
 /// Counts the puts in the log of shard 0 that refer to a step for their value. The engine resolves them when

@@ -7,7 +7,7 @@ use kvorum_tests::node::Node;
 use kvorum_tests::resp::Reply;
 
 /// The start of the year 2100, which is within the lifetime of the cache.
-const CACHED_UNTIL_MS: u64 = 4_102_444_800_000;
+pub const CACHED_UNTIL_MS: u64 = 4_102_444_800_000;
 
 /// Each key begins with `tag`, which has no blank.
 pub fn write(writer: &mut Writer, tag: &str) {

@@ -1,6 +1,8 @@
-//! Folders on their way from format 1, whose strong keys are registers, and from format 2, without trees.
+//! Folders on their way from format 1, whose strong keys are registers, from format 2, without trees, and
+//! from format 3, with peer protocol 5.
 
 use crate::catch::{freeze_when, proof, until_caught};
+use crate::moving::{join_and_hang, move_proof};
 use crate::site::{SMALL, Site, wait_down};
 use crate::stored::Stored;
 use crate::strong::{fill, three};
@@ -10,10 +12,16 @@ use kvorum_tests::cluster::Status;
 use kvorum_tests::folders::{Held, data_of, unpack};
 use kvorum_tests::node::Node;
 
-/// Three members that run the binary which `KVORUM_FORMER_BIN` names, with keys and users.
+/// Three members that run the binary which `KVORUM_FORMER_BIN` names.
+fn former_nodes(site: &Site) -> Vec<Node> {
+    let former = std::env::var_os("KVORUM_FORMER_BIN");
+    let former = former.expect("KVORUM_FORMER_BIN names a kvorum of the format before");
+    three(&Site { binary: former.as_ref(), ..*site }, &[])
+}
+
+/// The same with keys and users.
 fn former_cluster(site: &Site) -> (Vec<Node>, Writer) {
-    let former = std::env::var_os("KVORUM_FORMER_BIN").expect("KVORUM_FORMER_BIN names a kvorum of format 1");
-    let nodes = three(&Site { binary: former.as_ref(), ..*site }, &[]);
+    let nodes = former_nodes(site);
     let mut writer = Writer::at(&nodes[0]);
     fill(&mut writer, &nodes[0]);
     writer.series("bulk/", 100, 1, 50);
@@ -113,6 +121,40 @@ fn progress(owners: &[Stored]) -> Result<String, String> {
         (begun, "imported in part"),
         (waiting, "still only registers"),
     ])
+}
+
+pub fn half_upgraded_during_move(site: &Site) -> Held {
+    until_caught(site, |site| {
+        let mut nodes = former_nodes(site);
+        let mut writer = Writer::at(&nodes[0]);
+        writer.all_kinds("");
+        writer.keyspaces(&nodes[0], &["create 2 --mode strong --single"]);
+        writer.select(2);
+        writer.across_slots();
+        writer.select(1);
+        writer.strong_kinds("");
+        writer.collections("");
+        writer.series("bulk/", 80, 1, 50);
+        for index in 0..2 {
+            upgrade(site, &mut nodes[index]);
+            writer.held.wait_whole(&mut nodes);
+        }
+        nodes[2].kill();
+        wait_down(&writer.held, &nodes[0], "n3");
+        writer.held.change_all(&nodes[0], "written while n3 was down");
+        join_and_hang(site, &mut nodes);
+        nodes.iter_mut().for_each(Node::kill);
+
+        let stored = Stored::of_all(&nodes)?;
+        let formats: Vec<_> = stored.iter().map(|it| it.format).collect();
+        let protocols: Vec<_> = stored.iter().map(|it| it.extension().protocol).collect();
+        assert_eq!((&formats[..], &protocols[..]), (&[4, 4, 3, 4][..], &[5; 4][..]));
+        let found = format!("formats: {formats:?}; protocols: {protocols:?}; {}", move_proof(&nodes, false)?);
+        let story = "Three members of commit 44d1c2f9. n1 and n2 were upgraded. n3 was killed with format 3 and has \
+                     missed changes, so the cluster is still at peer protocol 5. n4 joined, and all were killed when \
+                     it had some of its partitions.";
+        Ok(writer.held(story, &nodes).with_proof(found))
+    })
 }
 
 /// Opens a kept folder of format 2. Its collections get their trees only once a command needs them.

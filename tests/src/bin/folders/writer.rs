@@ -42,6 +42,12 @@ impl Writer {
     pub fn note(&mut self, row: Row) {
         self.held.rows.entry(self.keyspace).or_default().push(row);
     }
+
+    /// Takes all keys of the selected keyspace off the list.
+    pub fn forget_keys(&mut self) {
+        self.held.rows.remove(&self.keyspace);
+    }
+
     pub fn ask(&mut self, args: &[&[u8]]) -> Reply {
         let reply = ask(&mut self.client, args);
         assert!(reply.error().is_empty(), "{}", reply.error());
