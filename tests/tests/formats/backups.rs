@@ -15,22 +15,25 @@ fn a_backup_of_format_1_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(1, "backups/three-members"));
 }
 
+// Tier: long
 #[test]
 fn a_backup_of_strings_by_format_2_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(2, "backups/three-members"));
 }
 
-// Tier: quick
+// Tier: long
 #[test]
 fn a_backup_of_format_2_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(2, "backups/collections"));
 }
 
+// Tier: long
 #[test]
 fn a_stream_of_format_2_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(2, "backups/collections-stream"));
 }
 
+// Tier: long
 #[test]
 fn a_backup_of_format_2_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(2, "backups/collections"));
@@ -47,11 +50,13 @@ fn a_backup_of_format_3_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(3, "backups/ring-structures"));
 }
 
+// Tier: long
 #[test]
 fn a_backup_of_format_3_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(3, "backups/ring-structures"));
 }
 
+// Tier: long
 #[test]
 fn a_stream_of_one_redis_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(3, "backups/redis-stream"));
@@ -75,14 +80,61 @@ fn a_backup_of_format_3_with_users_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(3, "backups/collections"));
 }
 
+// Tier: long
+#[test]
+fn a_backup_of_format_4_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(4, "backups/ring-structures"));
+}
+
+#[test]
+fn a_backup_of_format_4_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(4, "backups/ring-structures"));
+}
+
+// Tier: quick
+#[test]
+fn a_stream_of_format_4_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(4, "backups/redis-stream"));
+}
+
+// Tier: long
+#[test]
+fn a_stream_of_format_4_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(4, "backups/redis-stream"));
+}
+
+// Tier: long
+#[test]
+fn a_backup_of_format_4_with_users_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(4, "backups/collections"));
+}
+
+// Tier: long
+#[test]
+fn a_backup_of_format_4_with_users_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(4, "backups/collections"));
+}
+
+#[test]
+fn a_backup_of_a_hash_ring_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(4, "backups/hash-ring"));
+}
+
+// Tier: long
+#[test]
+fn a_backup_of_a_hash_ring_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(4, "backups/hash-ring"));
+}
+
 fn fills_a_running_cluster(mut folders: Folders) {
     let mut node = folders.node("first");
     let mode = if folders.held.about.is_standalone { "redis" } else { "available" };
     node.spawn(&["--bootstrap", "--partitions", "128", "--mode", mode]);
     node.wait_ready();
     done(&["restore", folders.folder("backup").to_str().unwrap(), "--into-cluster", "--admin", &node.url()]);
-    // A user that the cluster has already keeps its rules, and the cluster its notifications.
+    // A user that the cluster has already keeps its rules, and the cluster its notifications and placement.
     folders.held.about.events.clear();
+    folders.held.about.tokens = None;
     if folders.held.about.login.is_some() {
         assert_eq!(
             ask(&mut folders.held.client(&node, 0), &[b"ACL", b"SETUSER", b"default", b"off"]),

@@ -17,27 +17,27 @@ mod long;
 without! {
     // Every majority needs n3, which is behind.
     an_owner_that_lags_serves_nothing_old_without_n1: 2 "lagging-owner" 0,
-    an_owner_that_lags_serves_nothing_old_without_n2: 2 "lagging-owner" 1,
-    a_member_that_was_killed_first_serves_nothing_old_without_n1: 2 "strong-members-killed" 0,
     a_member_of_format_1_that_was_killed_first_serves_nothing_old_without_n2: 1 "strong-members-killed" 1,
     // The dead one may be the only one that has applied a step.
-    accepted_steps_count_without_n1: 2 "killed-under-load" 0,
-    accepted_steps_count_without_n2: 2 "killed-under-load" 1,
-    accepted_steps_count_without_n3: 2 "killed-under-load" 2,
+    accepted_steps_of_format_4_count_without_n1: 4 "killed-under-load" 0,
+    accepted_steps_of_format_4_count_without_n2: 4 "killed-under-load" 1,
+    accepted_steps_of_format_4_count_without_n3: 4 "killed-under-load" 2,
     a_move_of_format_1_loses_nothing_without_an_old_owner: 1 "stopped-during-move" 0,
     a_move_of_format_1_loses_nothing_without_the_new_owner: 1 "stopped-during-move" 3,
-    a_move_of_format_2_loses_nothing_without_an_old_owner: 2 "stopped-during-move" 0,
-    a_move_of_format_2_loses_nothing_without_the_new_owner: 2 "stopped-during-move" 3,
+    a_move_on_a_hash_ring_loses_nothing_without_an_old_owner: 4 "hash-ring-learner-killed" 0,
+    a_move_on_a_hash_ring_loses_nothing_without_its_learner: 4 "hash-ring-learner-killed" 3,
+    // n3 has format 3, so the stored topology has peer protocol 5. Without n1, every majority needs n3.
+    a_move_during_an_upgrade_loses_nothing_without_the_older_member: 4 "half-upgraded-during-move" 2,
+    a_move_during_an_upgrade_loses_nothing_without_an_upgraded_member: 4 "half-upgraded-during-move" 0,
     // Every majority needs n1, which is behind.
-    a_half_upgraded_cluster_serves_without_an_upgraded_member: 2 "half-upgraded" 1,
     a_half_upgraded_cluster_serves_without_its_older_member: 2 "half-upgraded" 2,
     // Every majority needs n3, whose registers are behind.
     an_import_goes_on_without_n1: 2 "killed-during-import" 0,
-    an_import_goes_on_without_n2: 2 "killed-during-import" 1,
     // Every majority needs n3, which is behind, or has only a part of a copy or of a step.
-    a_member_of_one_redis_that_lags_serves_nothing_old_without_n1: 3 "redis-members-killed" 0,
+    kept_steps_and_a_flush_reach_an_owner_without_n1: 4 "kept-steps" 0,
     a_copy_goes_on_without_n1: 3 "killed-during-copy" 0,
-    a_large_step_is_whole_without_n1: 3 "members-killed-during-large-step" 0,
+    a_copy_of_format_4_goes_on_without_n1: 4 "killed-during-copy" 0,
+    a_large_step_of_format_4_is_whole_without_n1: 4 "members-killed-during-large-step" 0,
 }
 
 fn serves_without(mut folders: Folders, dead: usize) {

@@ -1,8 +1,8 @@
 //! Each set of folders that a released build wrote opens whole. Each has tests of its own, so that they run side by side.
 
 use crate::folders::Folders;
-use kvorum_tests::folders::{Collection, Elements, Held, Kind, Row, ask, data_of};
-use kvorum_tests::node::{PATIENCE, complaint};
+use kvorum_tests::folders::{Collection, Elements, Evict, Held, Kind, LongString, Row, ask, data_of};
+use kvorum_tests::node::{PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
 use std::collections::BTreeSet;
@@ -27,50 +27,22 @@ macro_rules! released {
     };
 }
 
+mod ci;
 mod long;
 
+// A few cheap ones of each format. The mark in the macro counts only in this file.
 released! {
-    format_0_newborn: 0 "newborn",
-    format_0_one_shard: 0 "one-shard",
     format_0_two_shards_killed: 0 "two-shards-killed",
-    format_0_sixteen_shards_memory: 0 "sixteen-shards-memory",
     format_0_three_members: 0 "three-members",
-    format_0_late_member_killed: 0 "late-member-killed",
-    format_1_newborn: 1 "newborn",
-    format_1_one_shard: 1 "one-shard",
-    format_1_two_shards_killed: 1 "two-shards-killed",
-    format_1_sixteen_shards_memory: 1 "sixteen-shards-memory",
-    format_1_three_members: 1 "three-members",
-    format_1_late_member_killed: 1 "late-member-killed",
     format_1_hints_only: 1 "hints-only",
-    format_1_strong_tables: 1 "strong-tables",
-    format_1_strong_killed: 1 "strong-killed",
-    format_1_strong_members_killed: 1 "strong-members-killed",
-    format_1_members_left: 1 "members-left",
     format_1_stopped_during_move: 1 "stopped-during-move",
-    format_2_newborn: 2 "newborn",
-    format_2_one_shard: 2 "one-shard",
-    format_2_two_shards_killed: 2 "two-shards-killed",
-    format_2_sixteen_shards_memory: 2 "sixteen-shards-memory",
-    format_2_checkpoint_killed: 2 "checkpoint-killed",
-    format_2_three_members: 2 "three-members",
-    format_2_late_member_killed: 2 "late-member-killed",
-    format_2_hints_only: 2 "hints-only",
-    format_2_strong_tables: 2 "strong-tables",
-    format_2_strong_killed: 2 "strong-killed",
-    format_2_strong_members_killed: 2 "strong-members-killed",
-    format_2_members_left: 2 "members-left",
-    format_2_collections: 2 "collections",
-    format_2_single_killed: 2 "single-killed",
-    format_2_lagging_owner: 2 "lagging-owner",
     format_2_killed_under_load: 2 "killed-under-load",
-    format_2_stopped_during_move: 2 "stopped-during-move",
-    format_2_half_upgraded: 2 "half-upgraded",
-    format_2_killed_during_import: 2 "killed-during-import",
-    format_3_ring_structures: 3 "ring-structures",
     format_3_redis_killed: 3 "redis-killed",
-    format_3_killed_during_copy: 3 "killed-during-copy",
-    format_3_killed_during_large_step: 3 "killed-during-large-step",
+    format_4_ring_structures: 4 "ring-structures",
+    format_4_redis_killed: 4 "redis-killed",
+    format_4_killed_during_large_step: 4 "killed-during-large-step",
+    format_4_hash_ring_learner_killed: 4 "hash-ring-learner-killed",
+    format_4_half_upgraded_during_move: 4 "half-upgraded-during-move",
 }
 
 fn opens_whole_and_goes_on(mut folders: Folders) {
@@ -105,8 +77,8 @@ fn all_other_folders_open_whole_too() {
     let files = formats.flat_map(|format| entries(&format));
     let mut archives: BTreeSet<_> =
         files.filter(|path| path.extension().is_some_and(|end| end == "gz")).collect();
-    for (format, name) in NAMED.iter().chain(long::NAMED) {
-        assert!(archives.remove(&data_of(*format).join(format!("{name}.tar.gz"))), "{name} is found");
+    for (format, name) in [NAMED, ci::NAMED, long::NAMED].concat() {
+        assert!(archives.remove(&data_of(format).join(format!("{name}.tar.gz"))), "{name} is found");
     }
     for archive in archives {
         opens_whole_and_goes_on(Folders::unpack(&archive));
@@ -116,7 +88,7 @@ fn all_other_folders_open_whole_too() {
 
 #[test]
 fn hints_wait_through_a_start_until_their_owner_is_back() {
-    for format in [1, 2, 3] {
+    for format in 1..=4 {
         let mut folders = Folders::named(format, "hints-only");
         folders.nodes[0].spawn(&[]);
         folders.held.wait_hints(&folders.nodes[0]);
@@ -144,7 +116,7 @@ fn a_member_that_missed_changes_of_strong_keys_does_not_bring_back_old_values() 
 
 #[test]
 fn members_that_have_left_stay_out() {
-    [1, 2, 3].into_iter().for_each(|format| stay_out(Folders::named(format, "members-left")));
+    (1..=4).for_each(|format| stay_out(Folders::named(format, "members-left")));
 }
 
 fn stay_out(mut folders: Folders) {
@@ -162,12 +134,52 @@ fn stay_out(mut folders: Folders) {
 /// This needs the stored size of the cache, and its stored index of ends.
 #[test]
 fn a_cache_goes_on_evicting_the_key_that_ends_first() {
-    let mut folders = Folders::named(3, "redis-killed");
-    folders.open();
+    for format in [3, 4] {
+        let mut folders = Folders::named(format, "redis-killed");
+        folders.open();
+        let mut client = folders.held.client(&folders.nodes[0], 2);
+        assert_eq!(ask(&mut client, &[b"SET", b"one more", &[b'x'; 10_000]]), Reply::ok());
+        let exists = [1, 2, 3, 4, 5, 6].map(|number| client.ask_inline(&format!("EXISTS 'cached {number}'")));
+        assert_eq!(exists, [":0", ":1", ":1", ":1", ":1", ":1"]);
+    }
+}
+
+/// A cache that evicts the soonest would keep only the last of the new keys.
+#[test]
+fn a_cache_goes_on_evicting_at_random() {
+    let mut folders = Folders::named(4, "long-strings");
+    folders.nodes[0].spawn(&[]);
+    folders.nodes[0].wait_ready();
     let mut client = folders.held.client(&folders.nodes[0], 2);
-    assert_eq!(ask(&mut client, &[b"SET", b"one more", &[b'x'; 10_000]]), Reply::ok());
-    let exists = [1, 2, 3, 4, 5, 6].map(|number| client.ask_inline(&format!("EXISTS 'cached {number}'")));
-    assert_eq!(exists, [":0", ":1", ":1", ":1", ":1", ":1"]);
+    for number in 0..60 {
+        let key = format!("short-lived {number}");
+        assert_eq!(
+            ask(&mut client, &[b"SET", key.as_bytes(), &[b'x'; 10_000], b"EX", b"86400"]),
+            Reply::ok()
+        );
+    }
+    assert_eq!(ask(&mut client, &[b"DBSIZE"]), Reply::Integer(6));
+    assert!(ask(&mut client, &[b"KEYS", b"short-lived *"]).items().len() > 1);
+}
+
+/// Owners follow from the hashes of the members' names. If those changed, the next join would move everything.
+#[test]
+fn a_hash_ring_has_its_former_owners_again_when_a_member_has_come_and_gone() {
+    let mut folders = Folders::named(4, "hash-ring");
+    folders.open();
+    let mut joiner = folders.node("n5");
+    joiner.spawn(&["--join", &folders.nodes[0].peer.to_string()]);
+    folders.nodes.push(joiner);
+    folders.held.wait_whole(&mut folders.nodes);
+    let mut five = folders.held.clone();
+    five.note_owners(&folders.nodes[0]);
+    assert!(five.about.owners.iter().any(|owners| owners.contains("n5")), "{:?}", five.about.owners);
+
+    let drained = kvorum(&["node", "drain", "n5", "--yes", "--admin", &folders.nodes[0].url()]);
+    assert!(drained.status.success(), "{}", complaint(&drained));
+    folders.nodes.pop();
+    folders.held.wait_whole(&mut folders.nodes);
+    folders.held.check(&folders.nodes[0]);
 }
 
 type Falsify = fn(&mut Held);
@@ -253,6 +265,27 @@ fn a_list_that_differs_in_what_format_3_has_brought_is_noticed() {
         ("the whole of", |held| chunks(held, "012")),
     ];
     assert_noticed(Folders::named(3, "redis-killed"), &cases);
+}
+
+#[test]
+fn a_list_that_differs_in_what_format_4_has_brought_is_noticed() {
+    fn longest(held: &mut Held) -> &mut LongString {
+        let found = held.rows.get_mut(&1).unwrap().iter_mut().find_map(|row| match row {
+            Row::Long(string) if string.key == "longest".into() => Some(string),
+            _ => None,
+        });
+        found.unwrap()
+    }
+    let cases: [(&str, Falsify); 7] = [
+        ("placement differs", |held| held.about.tokens = Some(9)),
+        ("owners differ", |held| held.about.owners[63] = "n1".into()),
+        ("keyspaces differ", |held| held.keyspaces[2].cache.as_mut().unwrap().evict = Evict::Soonest),
+        ("the length of", |held| longest(held).length -= 1),
+        ("the end of", |held| longest(held).ends_at_ms = Some(1)),
+        ("the bytes 0 to 4", |held| longest(held).pieces[0].1 = "First".into()),
+        ("the bits of", |held| drop(longest(held).pieces.pop())),
+    ];
+    assert_noticed(Folders::named(4, "hash-ring"), &cases);
 }
 
 /// Each falsified list fails the check, with a message that has the expected words.

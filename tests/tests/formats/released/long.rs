@@ -1,10 +1,30 @@
-//! Folders that are costly to check, or that repeat a state of an earlier format.
+//! Folders that are costly to check, or that repeat a state of another format.
 //!
 //! Tier: long
 
 use super::{Folders, opens_whole_after_starts_that_were_killed, opens_whole_and_goes_on};
 
 released! {
+    format_1_one_shard: 1 "one-shard",
+    format_1_sixteen_shards_memory: 1 "sixteen-shards-memory",
+    format_1_three_members: 1 "three-members",
+    format_1_late_member_killed: 1 "late-member-killed",
+    format_1_strong_members_killed: 1 "strong-members-killed",
+    format_2_newborn: 2 "newborn",
+    format_2_one_shard: 2 "one-shard",
+    format_2_two_shards_killed: 2 "two-shards-killed",
+    format_2_sixteen_shards_memory: 2 "sixteen-shards-memory",
+    format_2_three_members: 2 "three-members",
+    format_2_late_member_killed: 2 "late-member-killed",
+    format_2_hints_only: 2 "hints-only",
+    format_2_strong_tables: 2 "strong-tables",
+    format_2_strong_killed: 2 "strong-killed",
+    format_2_strong_members_killed: 2 "strong-members-killed",
+    format_2_members_left: 2 "members-left",
+    format_2_single_killed: 2 "single-killed",
+    format_2_half_upgraded: 2 "half-upgraded",
+    format_2_killed_during_import: 2 "killed-during-import",
+    format_3_killed_during_large_step: 3 "killed-during-large-step",
     format_3_newborn: 3 "newborn",
     format_3_two_shards_killed: 3 "two-shards-killed",
     format_3_checkpoint_killed: 3 "checkpoint-killed",
@@ -18,4 +38,12 @@ released! {
     format_3_upgraded: 3 "upgraded",
     format_3_redis_members_killed: 3 "redis-members-killed",
     format_3_members_killed_during_large_step: 3 "members-killed-during-large-step",
+    format_4_strong_members_killed: 4 "strong-members-killed",
+    format_4_members_left: 4 "members-left",
+    format_4_collections: 4 "collections",
+    format_4_killed_under_load: 4 "killed-under-load",
+    format_4_stopped_during_move: 4 "stopped-during-move",
+    format_4_upgraded: 4 "upgraded",
+    format_4_redis_members_killed: 4 "redis-members-killed",
+    format_4_members_killed_during_large_step: 4 "members-killed-during-large-step",
 }
