@@ -4,7 +4,7 @@ use crate::{fields, implements};
 use kvorum_core::base::{Bug, Micros, Sabotage};
 use kvorum_core::ring::{Durability, Mode};
 use kvorum_core::sim::{
-    Action, Checker, ConnectionNumber, DiskMood, FaultLevels, GuestAsk, GuestNumber, Level, Line,
+    Action, Checker, ConnectionNumber, DiskMood, FaultLevels, GuestAsk, GuestNumber, Habit, Level, Line,
     NetworkRates, NodeIndex, Options, RunReport, Script, ScriptError, ScriptProblem, Strain, Violation, run,
 };
 use kvorum_core::version::Resolve;
@@ -152,6 +152,23 @@ fn every_action_has_its_words() {
         ("settled", Action::Strain(Strain::Settled)),
         ("cache 4096", Action::Strain(Strain::Cache(4_096_u32))),
         ("listen", Action::Strain(Strain::Listen)),
+        ("pipelines", Action::Strain(Strain::Pipelines)),
+        ("ring 8", Action::Strain(Strain::Ring(8_u16))),
+        ("patient", Action::Strain(Strain::Patient)),
+        ("lag 300", Action::Strain(Strain::Lag(300_u32))),
+        ("limits 4096 random", Action::Strain(Strain::Limits { bytes_max: 4_096_u32, is_random: true })),
+        ("limits 0 soonest", Action::Strain(Strain::Limits { bytes_max: 0, is_random: false })),
+        ("turns 500", Action::Strain(Strain::Turns(500_u32))),
+        ("clients stubborn", Action::Strain(Strain::Clients(Habit::Stubborn))),
+        ("clients hasty", Action::Strain(Strain::Clients(Habit::Hasty))),
+        ("clients repeating", Action::Strain(Strain::Clients(Habit::Repeating))),
+        ("clients deleting", Action::Strain(Strain::Clients(Habit::Deleting))),
+        ("protocol n0 5", Action::Strain(Strain::Protocol(one, 5_u16))),
+        ("protocol n0 6", Action::Strain(Strain::Protocol(one, 6))),
+        ("fill 100", Action::Strain(Strain::Fill(100_u32))),
+        ("size n0 1000000", Action::Strain(Strain::Size(one, 1_000_000_u32))),
+        ("await n0", Action::Strain(Strain::Await(Some(one)))),
+        ("await all", Action::Strain(Strain::Await(None))),
         ("heal", Action::Heal),
     ];
     let (mut text, mut script) = (String::new(), Script::default());
@@ -195,7 +212,7 @@ const BUG_NAMES: &str = "
     refused-write-stamped newcomer-not-heard replaced-folder-taken-for-empty second-cluster-serves
     recover-forgets-old-copies forked-topology-adopted forked-journal-followed latest-journal-wins
     batch-passes-refusal latest-expiry-evicted overwrite-keeps-field-expiry step-under-older-ballot
-    feed-skips-gap";
+    feed-skips-gap ready-while-behind joiner-votes-at-once unlogged-pages-trusted";
 const _: [Bug; 3] =
     [Bug::RegistersNotTransferred, Bug::RemovedKeyTakesAnything, Bug::RemovedRequestsForgotten];
 

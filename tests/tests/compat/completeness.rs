@@ -33,7 +33,7 @@ fn every_command_has_its_conversation() {
         listed
             .extend(names.iter().filter_map(Tree::text).filter(|name| !name.contains('<')).map(String::from));
     }
-    assert!(listed.len() >= 249, "{listed:?}");
+    assert!(listed.len() >= 256, "{listed:?}");
     let lines = steps.iter().flat_map(|step| &step.asked);
     // A subcommand is listed as `acl|log`.
     let names_of = |line: &String| {
@@ -72,6 +72,6 @@ fn every_subcommand_and_flag_has_its_conversation() {
             }
         }
     }
-    assert!(listed_count >= 263, "only {listed_count} subcommands and flags were found in the recorded help");
+    assert!(listed_count >= 273, "only {listed_count} subcommands and flags were found in the recorded help");
     assert!(silent.is_empty(), "no conversation in tests/compat runs {silent:#?}");
 }

@@ -11,6 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use tempfile::TempDir;
@@ -44,12 +45,24 @@ fn told(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
 
+/// Three free addresses with ports in a row, as a node of `kvorum demo` takes them.
+fn adjacent_addresses() -> [SocketAddr; 3] {
+    loop {
+        let addresses = [(); 3].map(|()| free_address());
+        if addresses.windows(2).all(|pair| pair[0].port() + 1 == pair[1].port()) {
+            return addresses;
+        }
+    }
+}
+
 impl Stage {
     /// An empty one, with a protocol for RESP.
     pub fn new(conversation: &Path, protocol: u8) -> Stage {
         let dir = tempfile::tempdir().expect("a temporary folder");
         let mut names = Names::from([("dir".into(), dir.path().display().to_string())]);
-        names.extend((1..=3).map(|number| (format!("free{number}"), free_address().to_string())));
+        let free = adjacent_addresses();
+        names.extend((1..).zip(free).map(|(number, address)| (format!("free{number}"), address.to_string())));
+        names.insert("free1.port".into(), free[0].port().to_string());
         let beside = conversation.parent().expect("a file lies in a folder").to_path_buf();
         Stage {
             dir,
