@@ -129,6 +129,17 @@ fn inner<T>(
     field(table, name, |value| if let LuaValue::Table(inner) = value { read(inner) } else { Ok(None) })
 }
 
+/// What does not fit 64 bits becomes the least number, as in a Redis on x86-64. So does NaN.
+fn integer_of(number: f64) -> i64 {
+    if number < -(i64::MIN as f64) { number as i64 } else { i64::MIN }
+}
+
+/// Redis reads some fields as strings of C.
+fn before_nul(mut text: Vec<u8>) -> Vec<u8> {
+    text.truncate(memchr::memchr(0, &text).unwrap_or(text.len()));
+    text
+}
+
 impl AnswerBuilder {
     fn take_room(&mut self, bytes: usize) -> Result {
         self.room_bytes = self.room_bytes.checked_sub(bytes).ok_or(ANSWER_TOO_LONG)?;
@@ -139,8 +150,12 @@ impl AnswerBuilder {
         self.take_room(text.len()).map(|()| text.to_vec())
     }
 
+    /// A field that counts only if it is a string. A number does not stand for one here.
     fn text_in(&mut self, table: Table<'_>, name: &str) -> Result<Option<Vec<u8>>> {
-        field(table, name, |value| text_of(value).map(|text| self.text(&text)).transpose())
+        field(table, name, |value| match value {
+            LuaValue::String(text) => self.text(text).map(Some),
+            _ => Ok(None),
+        })
     }
 
     fn value(&mut self, value: LuaValue<'_>, depth: usize) -> Result<Value> {
@@ -148,7 +163,7 @@ impl AnswerBuilder {
         Ok(match value {
             LuaValue::Boolean(is) if self.protocol == Protocol::V3 => Value::Boolean(is),
             LuaValue::Boolean(true) => Value::Integer(1),
-            LuaValue::Number(number) => Value::Integer(number as i64),
+            LuaValue::Number(number) => Value::Integer(integer_of(number)),
             LuaValue::String(text) => Value::Bulk(self.text(text)?),
             LuaValue::Table(table) => self.scalar(table)?.map_or_else(|| self.aggregate(table, depth), Ok)?,
             _ => Value::Nothing,
@@ -158,24 +173,27 @@ impl AnswerBuilder {
     /// Returns the value of a table whose field names a type without parts.
     fn scalar(&mut self, table: Table<'_>) -> Result<Option<Value>> {
         if let Some(error) = self.text_in(table, "err")? {
-            return Ok(Some(Value::Error(error)));
+            return Ok(Some(Value::Error(before_nul(error))));
         }
         if let Some(status) = self.text_in(table, "ok")? {
-            return Ok(Some(Value::Status(status)));
+            return Ok(Some(Value::Status(before_nul(status))));
         }
-        if let Some(number) = field(table, "double", |value| table.frame().to_number(value))? {
-            return Ok(Some(Value::Double(double_text(number))));
-        }
-        let string = |value: LuaValue<'_>| match value {
-            LuaValue::String(digits) => self.text(digits).map(Some),
+        let double = |value: LuaValue<'_>| match value {
+            LuaValue::Number(number) if number == 0.0 && number.is_sign_negative() => Ok(Some("-0".into())),
+            LuaValue::Number(number) => Ok(Some(double_text(number))),
             _ => Ok(None),
         };
-        if let Some(digits) = field(table, "big_number", string)? {
+        if let Some(text) = field(table, "double", double)? {
+            return Ok(Some(Value::Double(text)));
+        }
+        if let Some(mut digits) = self.text_in(table, "big_number")? {
+            digits.iter_mut().filter(|byte| matches!(byte, b'\r' | b'\n')).for_each(|byte| *byte = b' ');
             return Ok(Some(Value::BigNumber(digits)));
         }
         inner(table, "verbatim_string", |verbatim| {
             let parts = self.text_in(verbatim, "format")?.zip(self.text_in(verbatim, "string")?);
-            Ok(parts.map(|(mut head, text)| {
+            Ok(parts.map(|(head, text)| {
+                let mut head = before_nul(head);
                 head.resize(3, b' ');
                 Value::Verbatim([head, vec![b':'], text].concat())
             }))
@@ -216,11 +234,13 @@ impl AnswerBuilder {
 
 /// The error with which a script has ended.
 pub fn problem_of(value: LuaValue<'_>) -> Value {
-    match value {
-        LuaValue::String(text) => Value::Error([b"ERR ", text].concat()),
-        _ => match answer_of(value, Protocol::V2) {
-            Ok(error @ Value::Error(_)) => error,
-            _ => Value::Error(b"ERR the script ended with an error".to_vec()),
-        },
-    }
+    let text = match value {
+        LuaValue::Table(table) => {
+            field(table, "err", |text| Ok(text_of(text).map(|text| before_nul(text.into())))).ok().flatten()
+        }
+        LuaValue::Nil => Some("ERR nil".into()),
+        LuaValue::Boolean(is) => Some(format!("ERR {is}").into()),
+        _ => text_of(value).map(|text| [b"ERR ", &text[..]].concat()),
+    };
+    Value::Error(text.unwrap_or_else(|| "ERR unknown error".into()))
 }

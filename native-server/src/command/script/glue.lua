@@ -1,8 +1,8 @@
 -- Prepares a Lua state for scripts: what they may use, and nothing that outlives them. The argument has the functions of
 -- `library.rs`.
 local rust = ...
-local in_time = rust.in_time
-local DEPTH = 1000
+local within_limits = rust.within_limits
+local DEPTH, INT_MAX = 1000, 2 ^ 31 - 1
 local compile, set_env, set, try, concat = loadstring, setfenv, rawset, pcall, table.concat
 local byte, format, sub = string.byte, string.format, string.sub
 local select, type = select, type
@@ -20,19 +20,28 @@ string.dump = nil
 local collect = collectgarbage
 function collectgarbage(option)
   option = option or 'collect'
-  in_time()
+  within_limits()
   if option == 'collect' or option == 'count' or option == 'step' then return collect(option) end
   return 0
 end
 math.random, math.randomseed = rust.math.random, rust.math.randomseed
+
+-- What a library in C reads in an argument that must be an `int`; nil if it is neither a number nor the text of one.
+local modf, tobit, tonumber = math.modf, rust.bit.tobit, tonumber
+local function int(value)
+  value = tonumber(value)
+  if not value or value % 1 == 0 and value > -2 ^ 31 and value < 2 ^ 31 then return value end
+  return value > -2 ^ 63 and value < 2 ^ 63 and tobit(modf(value) % 2 ^ 32) or 0
+end
 
 -- Functions of Lua that could take for ever within one call, or more than the stack has.
 local raw_unpack, raw_rep, raw_insert, raw_sort = unpack, string.rep, table.insert, table.sort
 function unpack(list, from, to)
   -- Arguments take room from the results.
   if not from and not to and #list < 8000 then return raw_unpack(list) end
-  from, to = from and from + 0 or 1, to and to + 0 or #list
-  if not (from > -1e9 and to < 1e9 and to - from < 8000) then error('too many results to unpack', 2) end
+  from, to = from or 1, to or #list
+  local first, last = int(from), int(to)
+  if first and last and (last - first >= 8000 or to - from >= 8000) then error('too many results to unpack', 2) end
   return raw_unpack(list, from, to)
 end
 function string.rep(text, count)
@@ -54,7 +63,10 @@ function table.insert(list, ...)
     check(list)
     check_length(list)
   end
-  if select('#', ...) > 1 and not ((...) >= 0) then error("bad argument #2 to 'insert' (position out of bounds)", 2) end
+  -- Lua moves all places from that one on, the empty ones too.
+  if select('#', ...) > 1 and (int((...)) or 0) < -2 ^ 16 then
+    error("bad argument #2 to 'insert' (position out of bounds)", 2)
+  end
   return raw_insert(list, ...)
 end
 local function is_less(one, other) return one < other end
@@ -95,38 +107,56 @@ function string.gsub(text, pattern, made, most)
   return replace(text, pattern, function(key) return made[key] end, most)
 end
 
--- A script cannot catch the end of its time.
+-- A script cannot catch the end of its time or of its memory.
 local function checked(...)
-  in_time()
+  within_limits()
   return ...
 end
 -- Of an error of `redis.call` it hears the text only, as in Redis.
 local function told(is_done, ...)
   if is_done then return true, ... end
   local problem = ...
-  if type(problem) == 'table' and type(problem.err) == 'string' then return false, problem.err end
+  local text = type(problem) == 'table' and problem.err
+  if type(text) == 'string' or type(text) == 'number' then return false, text end
   return false, problem
 end
 function pcall(...) return told(checked(try(...))) end
-function xpcall(body, handler)
-  return checked((function(is_done, ...)
-    if is_done then return true, ... end
-    return false, handler((...))
-  end)(try(body)))
+local function handled(handler, is_done, ...)
+  if is_done then return true, ... end
+  local is_handled, problem = checked(try(handler, (...)))
+  if is_handled then return false, problem end
+  return false, 'error in error handling'
+end
+function xpcall(body, handler) return handled(handler, checked(try(body))) end
+
+-- Makes a function that gives a reply for one text, and an error reply for anything else.
+local function reply_of(make)
+  return function(...)
+    if select('#', ...) == 1 and type((...)) == 'string' then return make(...) end
+    return { err = 'ERR wrong number or type of arguments' }
+  end
 end
 
+local IS_LINE_END = { [10] = true, [13] = true }
 local major, minor, patch = string.match(rust.version, '(%d+)%.(%d+)%.(%d+)')
 redis = {
   call = rust.redis.call, pcall = rust.redis.pcall, acl_check_cmd = rust.redis.acl_check_cmd, sha1hex = rust.redis.sha1hex,
   -- The first word is the code, unless it is the only one.
-  error_reply = function(text)
-    text = byte(text) == 45 and sub(text, 2) or text
-    return { err = find(text, ' ', 1, true) and text or 'ERR ' .. text }
-  end,
-  status_reply = function(text) return { ok = text } end,
+  error_reply = reply_of(function(text)
+    text = sub(text, byte(text) == 45 and 2 or 1, (find(text, '\0', 1, true) or 0) - 1)
+    local space = find(text, ' ', 1, true)
+    local first, last = (space or 0) + 1, #text
+    while first <= last and IS_LINE_END[byte(text, first)] do first = first + 1 end
+    while first <= last and IS_LINE_END[byte(text, last)] do last = last - 1 end
+    return { err = (space and sub(text, 1, space) or 'ERR ') .. sub(text, first, last) }
+  end),
+  status_reply = reply_of(function(text) return { ok = text } end),
   log = function() end,
+  -- They do nothing outside the debugger of Redis.
+  debug = function() end,
+  breakpoint = function() return false end,
   setresp = function(version)
-    version = tonumber(version)
+    version = int(version)
     if version ~= 2 and version ~= 3 then error('RESP version must be 2 or 3.', 2) end
     rust.redis.setresp(version)
   end,
@@ -151,7 +181,8 @@ end
 local function number(name, least, most)
   return function(value)
     if value ~= nil then
-      if type(value) ~= 'number' or value < least or value > most then
+      value = int(value)
+      if not value or value < least or value > most then
         error(format('bad argument #1 (expected integer between %d and %d)', least, most), 2)
       end
       own_settings()[name] = value
@@ -159,23 +190,31 @@ local function number(name, least, most)
     return settings[name]
   end
 end
-local function nothing(value) return value end
+local ratio_setting, safe_setting = number('ratio', 0, INT_MAX), number('safe', 0, INT_MAX)
+local function is_on(value) return value ~= false and value ~= 'off' end
+-- A setting that has no effect here.
+local function fixed(default)
+  return function(value)
+    if value == nil then return default end
+    return is_on(value)
+  end
+end
+-- A script may allow any depth, but the stack of the thread has room for only so much.
+local function depth(allowed) return allowed < DEPTH and allowed or DEPTH end
 cjson = {
   encode = function(value)
-    return rust.encode_json(value, settings.encodes, settings.digits, settings.converts, settings.ratio, settings.safe)
+    return rust.encode_json(value, depth(settings.encodes), settings.digits, settings.converts, settings.ratio, settings.safe)
   end,
-  decode = function(text) return rust.decode_json(text, settings.decodes) end,
+  decode = function(text) return rust.decode_json(text, depth(settings.decodes)) end,
   encode_number_precision = number('digits', 1, 17),
-  encode_max_depth = number('encodes', 1, DEPTH),
-  decode_max_depth = number('decodes', 1, DEPTH),
+  encode_max_depth = number('encodes', 1, INT_MAX),
+  decode_max_depth = number('decodes', 1, INT_MAX),
   encode_sparse_array = function(converts, ratio, safe)
-    own_settings()
-    if converts ~= nil then settings.converts = converts end
-    settings.ratio, settings.safe = ratio or settings.ratio, safe or settings.safe
-    return settings.converts, settings.ratio, settings.safe
+    if converts ~= nil then own_settings().converts = is_on(converts) end
+    return settings.converts, ratio_setting(ratio), safe_setting(safe)
   end,
   -- Numbers that JSON does not know are always decoded, and never encoded. Those are the defaults of Redis.
-  encode_invalid_numbers = nothing, decode_invalid_numbers = nothing, encode_keep_buffer = nothing,
+  encode_invalid_numbers = fixed(false), decode_invalid_numbers = fixed(true), encode_keep_buffer = fixed(true),
   new = function() return cjson end,
   null = rust.null, _NAME = 'cjson', _VERSION = '2.1.0',
 }
@@ -217,6 +256,7 @@ function loadstring(text, name)
   if byte(text, 1) == 27 then return nil, 'a script is text' end
   rust.begin_long_call(#tostring(text))
   local chunk, problem = compile(text, name)
+  if not chunk then within_limits() end
   return chunk and set_env(chunk, shown), problem
 end
 function load(read, name)

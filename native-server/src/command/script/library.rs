@@ -17,14 +17,14 @@ mod strings;
 pub use redis::{protocol, reset_protocol};
 
 use super::limits::{begin_long_call, in_time, within_memory};
-use super::stack::{Frame, Function, Result, Value};
+use super::stack::{Frame, Function, Result, Value, has_run_out, no_memory};
 use crate::command::local::REDIS_VERSION;
 
 /// Functions with their names.
 type Functions = &'static [(&'static str, Function)];
 
 const OTHERS: Functions = &[
-    ("in_time", |_| in_time()),
+    ("within_limits", |_| if has_run_out() { Err(no_memory()) } else { in_time() }),
     ("begin_long_call", |frame| {
         let bytes = arguments::number(frame, 0)? as usize;
         begin_long_call(bytes);

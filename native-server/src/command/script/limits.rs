@@ -2,7 +2,7 @@
 //!
 //! The limit is CPU time, so that a script does not fail because its process was paused or throttled.
 
-use super::stack::{NO_MEMORY, Result};
+use super::stack::{Result, no_memory};
 use kvorum_core::base::Micros;
 use kvorum_core::data::IN_PLACE_TIME;
 use kvorum_core::value::Meter;
@@ -132,7 +132,7 @@ pub fn count_work(bytes: usize) -> Result {
 /// Fails if `bytes` are more than one value of a script may have.
 #[inline]
 pub fn within_memory(bytes: usize) -> Result {
-    if bytes > MEMORY_MAX { Err(NO_MEMORY.into()) } else { Ok(()) }
+    if bytes > MEMORY_MAX { Err(no_memory()) } else { Ok(()) }
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use super::commands::Commands;
 use super::convert::{ANSWER_TOO_LONG, answer_of, problem_of};
 use super::library;
 use super::limits::{MEMORY_MAX, count_work, in_time, limited};
-use super::stack::{self, Error, Frame, NO_MEMORY, State, Value as LuaValue};
+use super::stack::{self, Error, Frame, State, Value as LuaValue, has_run_out};
 use super::value::Value;
 use bytes::Bytes;
 use kvorum_core::value::{Response, Stop};
@@ -111,8 +111,8 @@ fn with_machine(
         }
         match answer {
             _ if is_late => Err(Stop::TooLong),
+            _ if has_run_out() => Err(Stop::OutOfMemory),
             Value::Error(text) if text.ends_with(ANSWER_TOO_LONG.as_bytes()) => Err(Stop::TooLarge),
-            Value::Error(text) if text.ends_with(NO_MEMORY.as_bytes()) => Err(Stop::OutOfMemory),
             answer => Ok(answer),
         }
     })

@@ -24,13 +24,28 @@ use std::ffi::{CStr, c_int, c_void};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::ptr::{self, NonNull};
 
-/// Lua's own message, which ends a run as out of memory.
-pub const NO_MEMORY: &str = "not enough memory";
 /// Lua's objects need no more than a double or a pointer does.
 const ALIGNMENT: usize = 8;
 /// What a table takes for each place of its array, and for each other field.
 const PLACE_BYTES: usize = 16;
 const FIELD_BYTES: usize = 40;
+
+thread_local! {
+    static HAS_RUN_OUT: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Whether memory was refused since the last [`State::enter`] of this thread. Such a run fails, even if its script
+/// has caught the error: what it does next could differ from what it does with enough memory.
+pub fn has_run_out() -> bool {
+    HAS_RUN_OUT.get()
+}
+
+/// Refuses memory, with Lua's own message.
+#[cold]
+pub fn no_memory() -> Error {
+    HAS_RUN_OUT.set(true);
+    "not enough memory".into()
+}
 
 /// Why a function has failed.
 #[derive(Debug)]
@@ -141,6 +156,7 @@ impl State {
         };
         frame.shared().commands.set(Some(commands));
         frame.shared().bytes_max.set(bytes_max);
+        HAS_RUN_OUT.set(false);
         let result = work(&frame);
         frame.shared().commands.set(None);
         // SAFETY: nothing borrows these slots any more.
@@ -206,7 +222,7 @@ impl Frame {
     #[inline]
     fn reserve(&self, bytes: usize) -> Result {
         if self.shared().used_bytes.get().saturating_add(bytes) > self.shared().bytes_max.get() {
-            return Err(NO_MEMORY.into());
+            return Err(no_memory());
         }
         // SAFETY: this only grows the stack, and the allocator refuses nothing now.
         match self.top() + 2 <= self.granted_count || unsafe { ffi::lua_checkstack(self.raw, 2) } != 0 {
@@ -290,7 +306,7 @@ impl Frame {
         self.reserve(
             place_count.saturating_mul(PLACE_BYTES).saturating_add(usize::from(field_count) * FIELD_BYTES),
         )?;
-        let place_count = c_int::try_from(place_count).map_err(|_| NO_MEMORY)?;
+        let place_count = c_int::try_from(place_count).map_err(|_| no_memory())?;
         // SAFETY: the stack has room, and the allocator refuses nothing now.
         unsafe { ffi::lua_createtable(self.raw, place_count, field_count.into()) };
         Ok(())
@@ -330,7 +346,7 @@ impl Frame {
     /// Pops a value into a place of the table below it.
     #[inline]
     pub fn set_place(&self, place: usize) -> Result {
-        let (slot, place) = (self.table_below(1), c_int::try_from(place).map_err(|_| NO_MEMORY)?);
+        let (slot, place) = (self.table_below(1), c_int::try_from(place).map_err(|_| no_memory())?);
         // SAFETY: the limit on memory keeps a table far below the size at which Lua refuses to grow it.
         unsafe { ffi::lua_rawseti_(self.raw, slot, place) };
         Ok(())
@@ -407,11 +423,7 @@ impl Frame {
     }
 }
 
-impl<'a> Table<'a> {
-    pub fn frame(self) -> &'a Frame {
-        self.frame
-    }
-
+impl Table<'_> {
     /// Lends the value of a key.
     #[inline]
     pub fn get<T>(self, key: Value<'_>, read: impl FnOnce(Value<'_>) -> Result<T>) -> Result<T> {
@@ -507,6 +519,7 @@ unsafe extern "C" fn allocate(
     let used = (used_bytes.get() - old_bytes).saturating_add(bytes);
     // Lua relies on a block that shrinks.
     if bytes > old_bytes && used > bytes_max.get() && may_refuse.get() {
+        HAS_RUN_OUT.set(true);
         return ptr::null_mut();
     }
     used_bytes.set(used);

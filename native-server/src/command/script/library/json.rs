@@ -98,7 +98,11 @@ fn write_table(table: Table<'_>, depth: usize, style: &Style, out: &mut Vec<u8>)
         }
         match key {
             Value::String(_) => write(key, depth, style, out)?,
-            Value::Number(number) => write_text(number.to_string().as_bytes(), out),
+            Value::Number(_) => {
+                out.push(b'"');
+                write(key, depth, style, out)?;
+                out.push(b'"');
+            }
             _ => refuse("table: keys must be numbers or strings")?,
         }
         out.push(b':');

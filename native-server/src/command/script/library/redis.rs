@@ -2,7 +2,7 @@
 
 use super::{Functions, arguments};
 use crate::command::script::commands::{Intent, Word};
-use crate::command::script::convert::push_response;
+use crate::command::script::convert::{push_response, text_of};
 use crate::command::script::limits::{count_work, within_memory};
 use crate::command::script::scripts::name_of;
 use crate::command::script::stack::{Error, Frame, Result, Value};
@@ -43,6 +43,7 @@ fn ask(frame: &Frame, intent: Intent) -> Result<Response> {
     for index in 0..frame.argument_count() {
         let word = match frame.argument(index) {
             Value::String(text) => Word::Borrowed(text),
+            Value::Number(number) if number.is_nan() && number.is_sign_negative() => Word::Borrowed(b"-nan"),
             Value::Number(number) => Word::Owned(double_text(number).into_bytes()),
             _ => {
                 return Ok(Response::error(
@@ -72,7 +73,8 @@ fn sha1hex(frame: &Frame) -> Result {
     if frame.argument_count() != 1 {
         return Err("wrong number of arguments".into());
     }
-    let text = arguments::text(frame, 0)?;
+    // Redis takes any other value for the empty string.
+    let text = text_of(frame.argument(0)).unwrap_or_default();
     count_work(text.len())?;
     frame.push(Value::String(&name_of(&text)))
 }

@@ -67,6 +67,10 @@ fn values_are_turned_as_in_redis() {
         let is_same = format!("return redis.sha1hex({number}) == redis.sha1hex(tostring({number}))");
         assert_eq!(eval(&is_same), Value::Integer(1), "{number}");
     }
+    assert_eq!(eval("return redis.call('x', -math.abs(0/0))[2]"), text("-nan"));
+    for (raised, error) in [("{err = 1}", "1"), ("{ok = 'a'}", "ERR unknown error"), ("true", "ERR true")] {
+        assert_eq!(problem(&format!("error({raised})")), error);
+    }
     assert_eq!(eval("#!lua name=x\nreturn 1"), Value::Integer(1));
     for (number, answer) in [
         ("-0.0", "0"),
@@ -93,9 +97,18 @@ fn encoded(value: &Value, protocol: Protocol) -> String {
 
 #[test]
 fn libraries_and_answers_are_those_of_valkey() {
+    check_answers(include_str!("answers.txt"));
+}
+
+#[test]
+fn odd_values_and_arguments_give_what_they_give_in_redis() {
+    check_answers(include_str!("odd_answers.txt"));
+}
+
+fn check_answers(file: &str) {
     let hex =
         "local function hex(s) return (s:gsub('.', function(c) return ('%02x'):format(c:byte()) end)) end";
-    let lines: Vec<&str> = include_str!("answers.txt").lines().skip(1).collect();
+    let lines: Vec<&str> = file.lines().skip(1).collect();
     for [script, wanted] in lines.as_chunks().0 {
         assert_eq!(encoded(&eval(&format!("{hex} {script}")), Protocol::V3), wanted.trim(), "{script}");
     }
@@ -246,7 +259,9 @@ fn a_script_that_takes_too_long_or_too_much_ends() {
     assert!(problem("return {unpack({}, 0, 2147483647)}").contains("too many results"));
     assert!(problem("return {unpack({}, -2147483648, 2147483648)}").contains("too many results"));
     assert!(problem("return string.find(('a'):rep(40000), ('a?'):rep(40000))").contains("too complex"));
-    assert!(problem("table.insert({}, -2147483648, 1)").contains("out of bounds"));
+    for place in ["-2147483648", "'-2147483648'", "2^31", "2^32 + 2^31 + 0.5"] {
+        assert!(problem(&format!("table.insert({{}}, {place}, 1)")).contains("out of bounds"), "{place}");
+    }
     // One text, many times.
     assert!(
         problem("local s = ('x'):rep(1e6) local t = {} for i = 1, 100 do t[i] = s end return t")
@@ -266,6 +281,33 @@ fn a_script_that_takes_too_long_or_too_much_ends() {
     }
     problem("local t = {} while true do t[#t + 1] = ('x'):rep(10000) .. #t end");
     assert_eq!(eval("return 1"), Value::Integer(1));
+}
+
+#[test]
+fn a_script_cannot_catch_the_end_of_its_memory() {
+    let fill = "local t = {} local function fill() while true do t[#t + 1] = ('x'):rep(1e4) .. #t end end";
+    for catch in [
+        "pcall(fill)",
+        "pcall(pcall, fill) t = nil collectgarbage()",
+        "xpcall(fill, function() redis.call('x') end)",
+        "xpcall(error, fill)",
+        "pcall(string.rep, 'x', 1e9)",
+        "pcall(cjson.decode, '[' .. ('[],'):rep(1e5) .. '0]')",
+        "loadstring('return {' .. ('function() end,'):rep(1e4) .. '}')",
+    ] {
+        let text = format!("{fill} {catch} redis.call('x') return 1");
+        let script = Scripts::default().load(text.as_bytes(), false).unwrap();
+        MACHINE.set(None);
+        let limits = Limits { time: Duration::from_secs(60), memory_bytes: 1 << 20 };
+        let mut call_count = 0;
+        let answer = run(&script, (&[], &[]), limits, &mut |_, _| {
+            call_count += 1;
+            Response::Ok
+        });
+        assert_eq!((answer, call_count), (Err(Stop::OutOfMemory), 0), "{catch}");
+        assert_eq!(eval("return pcall(type, 1)"), Value::Integer(1), "the next script runs");
+    }
+    assert_eq!(problem("error('not enough memory', 0)"), "ERR not enough memory");
 }
 
 /// `make valgrind` runs this, to find what an error leaks or leaves dangling.
@@ -293,8 +335,7 @@ fn memory_may_end_at_each_allocation() {
             });
             match eval_within(&script, Limits { time: Duration::from_secs(60), memory_bytes: used + room }) {
                 answer if answer == wanted => break,
-                Value::Error(why) => assert!(why.ends_with(b"memory"), "{text}: {}", why.escape_ascii()),
-                answer => assert_eq!(answer, self::text(NO_MEMORY), "{text}"),
+                answer => assert_eq!(answer, Value::Error("memory".into()), "{text}"),
             }
             refused_count += 1;
         }
