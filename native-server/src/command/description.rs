@@ -221,7 +221,11 @@ mod tests {
     fn each_name_is_described_once_and_found() {
         assert!(all().is_sorted_by(|one, other| one.name < other.name));
         assert!(refusal_of(b"FCALL").is_some_and(|reason| reason.contains("EVAL")));
-        assert!(refusal_of(b"Lcs").is_some_and(|reason| reason.contains("GET it")));
+        assert!(refusal_of(b"Lcs").is_some_and(|reason| reason.contains("GET both")));
+        for name in ["DUMP", "RESTORE", "MIGRATE"] {
+            let reason = refusal_of(name.as_bytes()).unwrap();
+            assert!(reason.contains("RDB format") && reason.contains("`kvorum import`"), "{name}: {reason}");
+        }
         assert_eq!([refusal_of(b"get"), refusal_of(b"nosuch"), refusal_of(b"function|list")], [None; 3]);
         let names = |name| subcommands_of(name).map(|known| known.name).collect::<Vec<_>>();
         assert_eq!(names("memory").len(), 6);

@@ -211,7 +211,7 @@ fn conditions_of_expire_go_together_as_in_redis() {
         ("EXPIRE k 60 XX GT LT", "-ERR GT and LT options at the same time are not compatible"),
         (
             "LCS k a",
-            "-ERR unsupported command 'LCS': a value is read and written whole: GET it, change it, and SET it",
+            "-ERR unsupported command 'LCS': it is not implemented; GET both values, and compare them in the client",
         ),
     ] {
         assert_eq!(client.ask_inline(line), said, "{line}");
