@@ -294,6 +294,10 @@ pub fn run(options: &ExportOptions) -> u8 {
     let written = count.and_then(|()| target.finish());
     match written.and_then(|()| part.publish().map_err(|error| error.to_string())) {
         Ok(()) => {
+            // The file is whole, and some file systems cannot sync a folder.
+            if let Err(why) = part.sync_name() {
+                complain(format!("warning: a power cut may take the file's name away: {why}"));
+            }
             complain(format!("{} keys written to {}", bar.position(), options.file.display()));
             warn_of_loss(options);
             if options.at.keyspace == 0 {

@@ -1,12 +1,12 @@
-//! The way back to Redis, by `kvorum export FILE.resp`, and the way in from a `dump.rdb`.
+//! The way back to Redis, by `kvorum export FILE.resp`.
 
 use crate::from_redis::{Redis, all_types_in, import, optional_program, script, write_all_types};
 use crate::journals::converse;
 use crate::one_redis::FLAGS;
+use crate::stock_clients::root;
 use crate::users::play;
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, PATIENCE, binary, complaint, kvorum};
-use kvorum_tests::wait::until_true;
+use kvorum_tests::node::{Node, binary, complaint, kvorum};
 use std::fs::{File, Permissions};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
@@ -123,18 +123,26 @@ fn a_file_is_written_by_one_export_at_a_time_and_stays_private() {
 }
 
 #[test]
-fn a_dump_comes_in_by_the_recipe_that_its_error_names() {
-    let (old, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
-    write_all_types(&mut old.client());
-    let (folder, port) = (cluster.root().to_str().unwrap(), old.address.port().to_string());
-    let file = format!("{folder}/dump.rdb");
-    let mut save = Command::new("redis-cli");
-    assert!(save.args(["-h", "127.0.0.1", "-p", &port, "--rdb", &file]).output().unwrap().status.success());
-    import(&file, &cluster[0], &[], 2, &["--dir FOLDER_OF_THE_COPY --save ''", "kvorum import redis://"]);
-    let reader = Redis::start(&["--dir", folder]);
-    until_true(PATIENCE, "it has loaded the file", || {
-        reader.client().ask(&["DBSIZE"]).unwrap().error().is_empty()
-    });
-    import(&reader.url(), &cluster[0], &[], 0, &["14 keys copied"]);
-    assert!(all_types_in(&mut cluster[0].client()) == all_types_in(&mut old.client()));
+fn an_export_syncs_its_folder_after_the_file_has_its_name() {
+    let cluster = Cluster::start(1, &FLAGS);
+    let (library, source) =
+        (cluster.root().join("syncs.so"), root().join("tests/tests/processes/folder_syncs.c"));
+    assert!(
+        Command::new("cc")
+            .args(["-shared", "-fPIC", "-o"])
+            .args([&library, &source])
+            .status()
+            .unwrap()
+            .success()
+    );
+    for (failing, is_warned) in [("other", false), ("all.jsonl", true)] {
+        let folder = tempfile::tempdir().unwrap();
+        let mut export = Command::new(std::path::absolute(binary()).unwrap());
+        export.args(["export", "all.jsonl", "--admin", &cluster[0].url()]).current_dir(&folder);
+        let output = export.env("LD_PRELOAD", &library).env("FAILS_WITH_FILE", failing).output().unwrap();
+        assert!(
+            output.status.success() && complaint(&output).contains("a power cut") == is_warned,
+            "{output:?}"
+        );
+    }
 }

@@ -1,5 +1,6 @@
 //! The file that an export writes. Its name ends in `.part` until it is complete.
 
+use crate::backup::sync_folder;
 use std::fs::{File, OpenOptions, Permissions, TryLockError, remove_file, rename};
 use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
@@ -46,6 +47,12 @@ impl PartFile {
     /// Gives the file its name.
     pub fn publish(&self) -> io::Result<()> {
         rename(&self.path, &self.target)
+    }
+
+    /// Makes that name durable. Until then a power cut can bring back the file that it has replaced.
+    pub fn sync_name(&self) -> Result<(), String> {
+        let folder = self.target.parent().filter(|folder| !folder.as_os_str().is_empty());
+        sync_folder(folder.unwrap_or(Path::new(".")))
     }
 
     /// Removes the file. If that fails, the next export replaces it.
