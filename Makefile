@@ -110,7 +110,7 @@ browser:
 test-tools: browser
 	$(BUILD) '$(NEED) redis-cli redis-server ip php faketime promtool venv clients openssl helm actionlint'
 long-test-tools: test-tools
-	$(BUILD) '$(NEED) node queues redis-7.4 valkey-9 kvrocks-2 kubernetes'
+	$(BUILD) '$(NEED) node queues redis-7.4 redis-8.8 valkey-9 kvrocks-2 kubernetes'
 lint-tools: test-tools
 	$(BUILD) '$(NEED) venv linters'
 web-packages:

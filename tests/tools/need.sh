@@ -145,6 +145,7 @@ for what in "$@"; do
     valkey-9) optional valkey-9 valkey-server 'valkey-server=9' ;;
     kvrocks-2) optional kvrocks-2 kvrocks 'kvrocks=2' ;;
     redis-7.4) optional redis-7.4 redis-server 'redis-server=7.4' ;;
+    redis-8.8) optional redis-8.8 redis-server 'redis-server=8.8' ;;
     helm) has helm || optional helm helm kubernetes-helm ;;
     kubernetes)
       optional kube-apiserver kube-apiserver 'kubernetes-server=1.34'

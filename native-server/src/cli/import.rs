@@ -1,5 +1,5 @@
 //! `kvorum import`: writes each row of a CSV or JSON file to the cluster, as a value under a key made from its columns. For the
-//! address of a Redis it hands over to `redis`.
+//! address or the files of a Redis it hands over to `redis`.
 //!
 //! The parts in the order in which data passes through them: `encoding` turns the file's bytes into UTF-8, and `text`
 //! is a window on that. `records` and `table` find rows in CSV, `objects` finds them in JSON, and `rows` gives either.
@@ -58,10 +58,14 @@ it again.
 With --follow it also copies what changes meanwhile. When few keys are behind, stop the writers and press Ctrl-C. It catches
 up, compares both sides, and exits with 0 if they are equal. Only then start the writers on Kvorum.
 
+For the folder of a Redis, its dump or its AOF, or a folder with those of several shards, it imports nothing and exits with 2.
+It prints a shell script, which starts a Redis on a copy of the files, imports from that, and verifies.
+
 Examples:
   kvorum import redis://cache.example --keyspace 1
   kvorum import redis://cache.example --keyspace 1 --verify
   kvorum import redis://cache.example --keyspace 1 --follow
+  kvorum import /var/lib/redis > move.sh                 # then: sh move.sh
   kvorum import people.csv --key id
   kvorum import cities.jsonl --key 'city:{country}:{name}' --repeat number
   kvorum import big.csv --key id --on-error skip
@@ -70,7 +74,8 @@ Examples:
 
 Exit status: 0 all rows or keys were written, 1 none, 2 a mistake on the command line, 3 some.")]
 pub struct ImportOptions {
-    /// A .csv, .tsv, .jsonl, .ndjson or .json file, or redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]; rediss:// for TLS
+    /// A .csv, .tsv, .jsonl, .ndjson or .json file, or redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]; rediss:// for TLS. Or the
+    /// folder, dump or AOF of a Redis
     #[arg(value_name = "FILE|ADDRESS")]
     file: PathBuf,
     /// The column that holds the key, or a template like 'city:{country}:{name}'
@@ -103,15 +108,8 @@ pub struct ImportOptions {
     redis: RedisOptions,
 }
 
-const RDB_RECIPE: &str =
-    "only a Redis can read an RDB file. Start one on a copy that is named dump.rdb, and import from that:
-  redis-server --bind 127.0.0.1 --port 6390 --dir FOLDER_OF_THE_COPY --save ''
-  kvorum import redis://127.0.0.1:6390
-See \"From a dump.rdb\" in docs/operate/migrate.md";
 const RESP_RECIPE: &str = "a .resp file has commands for a Redis, to which `redis-cli --pipe < FILE.resp` sends them. \
     To move keys between Kvorum clusters, export them to a .jsonl file";
-/// What to do with the files that this command does not read, by their extensions.
-const RECIPES: [(&str, &str); 2] = [("rdb", RDB_RECIPE), ("resp", RESP_RECIPE)];
 
 /// `--delimiter`.
 fn delimiter(text: &str) -> Result<u8, String> {
@@ -155,19 +153,23 @@ struct Tally {
 /// `kvorum import`.
 pub fn run(options: &ImportOptions) -> u8 {
     let extension = options.file.extension().unwrap_or_default();
-    if let Some((_, recipe)) = RECIPES.iter().find(|(name, _)| extension.eq_ignore_ascii_case(name)) {
-        complain(recipe);
+    if extension.eq_ignore_ascii_case("resp") {
+        complain(RESP_RECIPE);
         return MISTAKE;
     }
     match (redis::is_address(&options.file), options.key.is_some() || options.exported) {
         (true, false) if options.skip_lines == 0 => {
             return redis::run(&options.file, &options.redis, &options.at);
         }
-        (false, true) => return import_file(options),
+        (false, true) if !extension.eq_ignore_ascii_case("rdb") => return import_file(options),
         (true, _) => complain("--key, --exported and --skip-lines are for files, not for a Redis"),
-        (false, false) => complain(
-            "--key or --exported is required for a file; the address of a Redis begins with redis://",
-        ),
+        (false, _) => match redis::explain_files(&options.file, &options.redis, &options.at) {
+            Ok(true) => {}
+            Ok(false) => complain(
+                "--key or --exported is required for a file; the address of a Redis begins with redis://",
+            ),
+            Err(why) => complain(why),
+        },
     }
     MISTAKE
 }

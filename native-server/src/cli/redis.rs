@@ -3,14 +3,21 @@
 //!
 //! A `connection` talks to one `server` of the `source`, whose `masters` a cluster or a Sentinel names. `copy` reads keys, and `elements`
 //! the pages of a collection. `verify` compares. For `follow`, `tracking` gathers the keys that change in a `backlog`.
+//!
+//! For the `files` of a Redis it prints a `recipe`, and `unloaded` notices a source that has not loaded its files.
 
 mod address;
 mod connection;
 mod tls;
 
+mod files;
+mod rdb;
+mod recipe;
+
 mod masters;
 mod server;
 mod source;
+mod unloaded;
 
 mod copy;
 mod elements;
@@ -53,6 +60,9 @@ pub struct RedisOptions {
     /// Write nothing, and compare the keys of both sides; exit status 1 if they differ
     #[arg(long)]
     verify: bool,
+    /// With --verify: the source is one of several, such as a shard, so the keyspace may have other keys too
+    #[arg(long, requires = "verify", conflicts_with_all = ["follow", "overwrite"])]
+    subset: bool,
     /// Also copy what changes, until Ctrl-C says that the writers have stopped. Then catch up and compare both sides
     #[arg(long, conflicts_with = "verify")]
     follow: bool,
@@ -88,6 +98,12 @@ pub fn is_address(source: &Path) -> bool {
     ["redis:", "rediss:", "valkey:", "valkeys:"]
         .iter()
         .any(|known| scheme.eq_ignore_ascii_case(known.as_bytes()))
+}
+
+/// Says how to import the files of a Redis. Returns `false` if the path leads to none.
+pub fn explain_files(path: &Path, options: &RedisOptions, at: &KeysOptions) -> Result<bool, String> {
+    let files = files::Files::find(path)?;
+    Ok(files.inspect(|files| recipe::print(files, options, at)).is_some())
 }
 
 fn warn(what: impl std::fmt::Display) {
@@ -130,8 +146,8 @@ pub fn run(url: &Path, options: &RedisOptions, at: &KeysOptions) -> u8 {
 fn import(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result<(u8, String), String> {
     let (client, began) = (Client::of_keys(at), Instant::now());
     let target = Target::ask(&client)?;
-    let mut source = Source::open(address, &target)?;
-    source.check_is_other(&target, at.keyspace)?;
+    let mut source = Source::open(address, &target, at.keyspace)?;
+    source.check_is_loaded()?;
     announce(&source, &target);
     // A user that may only write cannot ask.
     if !options.overwrite && has_keys(&client) == Ok(true) {
@@ -179,13 +195,29 @@ fn import(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result
 fn compare(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result<(u8, String), String> {
     let client = Client::of_keys(at);
     let target = Target::ask(&client)?;
-    let mut source = Source::open(address, &target)?;
+    let mut source = Source::open(address, &target, at.keyspace)?;
+    source.check_is_loaded()?;
     source.warnings.iter().for_each(warn);
     let mut comparison = verify::Comparison::new(&client, &target, options.pattern());
-    let ended = comparison.run::<String>(&mut source, || Ok(Vec::new()));
+    let ended = match options.subset {
+        true => comparison.run_on_subset(&mut source),
+        false => comparison.run::<String>(&mut source, || Ok(Vec::new())),
+    };
     let (count, findings) = (comparison.progress.finish(), comparison.findings);
     Ok(match (ended, findings.count()) {
+        (Ok(()), 0) if options.subset => (
+            DONE,
+            format!(
+                "the cluster has all that the source has: {}. Its other keys were not compared",
+                keys(count)
+            ),
+        ),
         (Ok(()), 0) => (DONE, format!("both sides are equal: {}", keys(count))),
+        (Ok(()), extra) if !options.subset && extra == findings.count_of(questions::ONLY_IN_CLUSTER) => {
+            let advice =
+                "If those came from another source, such as another shard, verify each with --subset";
+            (NOT_DONE, format!("the sides differ in {}:{findings}\n{advice}", keys(extra)))
+        }
         (Ok(()), different) => (NOT_DONE, format!("the sides differ in {}:{findings}", keys(different))),
         (Err(why), _) => (NOT_DONE, format!("the comparison is INCOMPLETE: {why}{findings}")),
     })

@@ -1,13 +1,17 @@
 //! `kvorum import redis://…` finds the keys of every kind of source, or says that it has not.
 
+use crate::following::Follower;
 use crate::from_redis::{
     FLAGS, Redis, all_types_in, begin_move, fill, import, optional_program, script, write_all_types,
 };
 use crate::journals::{client, converse};
+use crate::one_redis;
+use crate::sentinel::{sentinel_address, start_with_sentinels};
 use crate::stock_clients::run;
 use crate::users::play;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::free_address;
+use rustix::process::Signal;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 
@@ -171,6 +175,70 @@ fn kvorum_is_a_source() {
     import(&url, &new[0], &["--follow"], 1, &["cannot report changes"]);
     import(&url, &new[0], &[], 0, &[" 3000 keys copied"]);
     import(&url, &new[0], &["--verify"], 0, &["equal: 3000 keys"]);
+}
+
+#[test]
+fn a_database_is_not_compared_with_itself_by_any_address() {
+    let cluster = start_with_sentinels(2, &one_redis::FLAGS);
+    let (node, other) = (&cluster[0], &cluster[1]);
+    play(&mut node.client(), "SET k 1\nSELECT 1\nSET k 1\nACL SETUSER reader on >p ~* +@read");
+    let own = "this very cluster";
+    for (address, why) in [
+        (node.listen.to_string(), "compared with itself"),
+        (format!("localhost:{}", node.listen.port()), own),
+        (other.listen.to_string(), own),
+        (sentinel_address(other).to_string(), own),
+        (format!("reader:p@{}", node.listen), "let its user run INFO"),
+    ] {
+        for flags in [&[][..], &["--verify"], &["--verify", "--subset"], &["--follow", "--overwrite"]] {
+            import(&format!("redis://{address}"), node, flags, 1, &["nothing was", why]);
+        }
+    }
+    import(&format!("redis://{}/1", other.listen), node, &["--verify"], 0, &["equal: 1 key"]);
+}
+
+// Tier: long
+#[test]
+fn entries_that_xnack_has_released_can_be_claimed_at_once_and_are_verified() {
+    let Some(program) = optional_program("redis-8.8", "redis-server") else { return };
+    let (redis, cluster) = (Redis::start_program(&program, &[]), Cluster::start(1, &FLAGS));
+    let (mut source, node, url) = (redis.client(), &cluster[0], redis.url());
+    let mut target = client(node, "1");
+    script(
+        &mut source,
+        "for _, key in ipairs({'jobs', 'large'}) do
+            for i = 1, key == 'jobs' and 4 or 6000 do redis.call('XADD', key, i .. '-1', 'n', i) end
+            for group, consumer in pairs({g = 'ann', nameless = '', plain = 'ann'}) do
+                redis.call('XGROUP', 'CREATE', key, group, 0)
+                redis.call('XREADGROUP', 'GROUP', group, consumer, 'STREAMS', key, '>')
+            end
+            redis.call('XNACK', key, 'g', 'FAIL', 'IDS', 1, '1-1')
+            redis.call('XNACK', key, 'g', 'SILENT', 'IDS', 1, '3-1')
+            redis.call('XNACK', key, 'nameless', 'FATAL', 'IDS', 1, '2-1')
+        end",
+    );
+    let copy = || import(&url, node, &STRONG, 0, &["2 keys copied"]);
+    assert_eq!(copy().matches("that XNACK has released").count(), 1);
+    import(&url, node, &VERIFY, 0, &["equal: 2 keys"]);
+
+    // A consumer with the empty name passes only where it stands in for released entries.
+    target.ask(&["XGROUP", "CREATECONSUMER", "jobs", "plain", ""]).unwrap();
+    import(&url, node, &VERIFY, 1, &["1 key: the consumer groups differ"]);
+    copy();
+    play(&mut source, "XNACK large g FAIL IDS 1 5999-1");
+    import(&url, node, &VERIFY, 1, &["1 key: the pending entries differ"]);
+
+    let follower = Follower::start(&url, node, &["--overwrite"]);
+    play(&mut source, "XNACK jobs plain FAIL IDS 1 4-1");
+    follower.signal(Signal::INT);
+    follower.ends(0, "both sides are equal");
+    for side in [&mut source, &mut target] {
+        converse(
+            side,
+            "XAUTOCLAIM jobs g bob 3600000 0 JUSTID => [0-0 [1-1 3-1] []]
+             XAUTOCLAIM jobs plain bob 3600000 0 JUSTID => [0-0 [4-1] []]",
+        );
+    }
 }
 
 // Tier: long

@@ -79,6 +79,7 @@ mod from_redis;
 mod ignored_flags;
 mod import;
 mod interrupted_backups;
+mod redis_files;
 mod scheduled_backups;
 mod settings;
 

@@ -275,18 +275,25 @@ impl Copy<'_> {
         let Some(last_id) = info.field("last-generated-id") else {
             return Ok(Err(format!("the stream's last id and groups are unknown: {}", info.refusal())));
         };
-        let lacks = match info.field("groups") {
+        let has_released = match info.field("groups") {
             Some(Reply::Integer(1..)) => {
                 groups::copy(&mut server.connection, self.target, &pages.key.clone(), &mut |rows| {
                     self.progress.add(0);
                     pages.entry_of_groups(rows).map_or(Ok(()), |entry| self.loader.push(entry))
                 })?
             }
-            _ => Ok(()),
+            _ => Ok(false),
         };
+        if has_released == Ok(true) && !std::mem::replace(&mut server.has_told_of_released, true) {
+            complain(format!(
+                "warning: streams such as {} have pending entries that XNACK has released. Here the consumer with the empty name \
+                 holds them, and XCLAIM or XAUTOCLAIM can take them at once",
+                quoted(&pages.key)
+            ));
+        }
         pages
             .end_of_stream(last_id.text(), groups::counters(&info))
             .map_or(Ok(()), |entry| self.loader.push(entry))?;
-        Ok(lacks)
+        Ok(has_released.map(drop))
     }
 }

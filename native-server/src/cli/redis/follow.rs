@@ -61,6 +61,7 @@ pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
     let follower = Follower { address, pattern: options.pattern(), at, client, target, stopped_at };
     let (mut source, tracking) =
         follower.connect(&[]).map_err(|(Interruption::Broken(why) | Interruption::Fatal(why))| why)?;
+    source.check_is_loaded()?;
     let has_keys = has_keys(&follower.client)?;
     if has_keys && !options.overwrite {
         return Err(format!(
@@ -104,8 +105,7 @@ fn watch_signals() -> Result<Arc<OnceLock<Instant>>, String> {
 
 impl Follower<'_> {
     fn connect(&self, before: &[Mark]) -> Result<(Source, Tracking), Interruption> {
-        let mut source = Source::open(self.address, &self.target)?;
-        source.check_is_other(&self.target, self.at.keyspace)?;
+        let mut source = Source::open(self.address, &self.target, self.at.keyspace)?;
         let tracking = Tracking::start(&mut source, self.pattern, before)?;
         Ok((source, tracking))
     }
@@ -327,9 +327,9 @@ impl Session<'_> {
     }
     /// Compares both sides, and again each key that changes meanwhile. Returns the number of keys, and those that differ.
     fn verify(&mut self) -> Result<(u64, Findings), Interruption> {
-        let Follower { address, client, target, pattern, stopped_at, .. } = self.follower;
+        let Follower { address, client, target, pattern, at, stopped_at } = self.follower;
         let (mut comparison, mut own) =
-            (Comparison::new(client, target, pattern), Source::open(address, target)?);
+            (Comparison::new(client, target, pattern), Source::open(address, target, at.keyspace)?);
         comparison.run(&mut own, || {
             let is_due = self.tracking.backlog.lock().keys.is_filling();
             if is_due { self.tracking.changed(self.source) } else { Ok(Vec::new()) }

@@ -1,4 +1,7 @@
 //! Reads the consumer groups of a stream of the source as the rows that `/bulk` takes, and compares the cluster's rows with the source.
+//!
+//! Since Redis 8.8, `XNACK` releases a pending entry: it then has no consumer, and can be claimed at once. Here each pending entry has
+//! one. So a *stand-in*, the consumer with the empty name, gets such entries, as if they were delivered at time 0.
 
 use super::connection::{Connection, Reply};
 use super::elements::id_after;
@@ -27,6 +30,13 @@ fn word_of(reply: Option<&Reply>) -> Vec<u8> {
 fn group_row(group: &Reply) -> Row {
     let fields = ["name", "last-delivered-id", "entries-read", "consumers", "pending"];
     std::iter::once("group".into()).chain(fields.map(|name| word_of(group.field(name)))).collect()
+}
+
+/// The same with one consumer more.
+fn with_stand_in(group: &Reply) -> Row {
+    let mut row = group_row(group);
+    row[4] = number_of(group.field("consumers")).unwrap_or(0).saturating_add(1).to_string().into();
+    row
 }
 
 /// From the reply to `XINFO STREAM`. Redis before 7.0 counts no removed entries.
@@ -72,14 +82,24 @@ pub fn fingerprint(info: &Reply) -> Option<u64> {
     (number_of(info.field("groups")) == Some(0)).then(|| checksum(&words.join(&b' ')))
 }
 
-/// Hands the rows of all groups to `write`, a part at a time. The inner error says what was not copied.
+/// Whether a group of the source has released entries, and no consumer with the name of their stand-in.
+fn needs_stand_in(connection: &mut Connection, key: &[u8], group: &[u8]) -> Result<bool, String> {
+    let consumers = connection.ask([b"XINFO", &b"CONSUMERS"[..], key, group])?;
+    let owned_count: i64 = consumers.items().iter().filter_map(|it| number_of(it.field("pending"))).sum();
+    let pending_count = number_of(connection.ask([b"XPENDING", key, group])?.items().first());
+    Ok(pending_count > Some(owned_count)
+        && consumers.items().iter().all(|it| !word_of(it.field("name")).is_empty()))
+}
+
+/// Hands the rows of all groups to `write`, a part at a time. The inner error says what was not copied, and the inner value whether
+/// any entry was a released one.
 pub fn copy(
     connection: &mut Connection,
     target: &Target,
     key: &[u8],
     write: &mut dyn FnMut(Elements) -> Result<(), String>,
-) -> Result<Result<(), String>, String> {
-    let mut lacks = Ok(());
+) -> Result<Result<bool, String>, String> {
+    let (mut lacks, mut has_released) = (Ok(()), false);
     let mut list = |words: &[&[u8]]| {
         connection.ask(words.iter().copied()).map(|reply| match reply {
             Reply::Array(items) => items,
@@ -107,6 +127,7 @@ pub fn copy(
             let page = list(&[b"XPENDING", key, &name, from.as_bytes(), b"+", count.as_bytes()])?;
             for items in page.iter().map(Reply::items) {
                 let [id, consumer, count] = [0, 1, 3].map(|at| word_of(items.get(at)));
+                has_released |= consumer.is_empty() && number_of(items.get(2)) == Some(-1);
                 rows.push(vec![
                     "pending".into(),
                     name.clone(),
@@ -120,7 +141,7 @@ pub fn copy(
             std::mem::take(&mut rows).chunks(ROW_COUNT_MAX).try_for_each(|some| write(elements_of(some)))?;
         }
     }
-    Ok(lacks)
+    Ok(lacks.map(|()| has_released))
 }
 
 /// What the source should say of some rows of the cluster. Times are not compared. The rows hold counts, so the source can have no others.
@@ -162,22 +183,43 @@ impl Check {
         )));
         checks
     }
-    /// Whether the reply fits, and what is said otherwise.
-    pub fn judge(&self, reply: &Reply) -> (bool, &'static str) {
+    /// Whether the reply about this key fits, and what is said otherwise. It may ask the source for more.
+    pub fn judge(
+        &self,
+        connection: &mut Connection,
+        key: &[u8],
+        reply: &Reply,
+    ) -> Result<(bool, &'static str), String> {
         let items = reply.items().iter();
-        match self {
-            Check::Counters(ours) => match counters_row(reply) {
+        Ok(match self {
+            Check::Counters(ours) => match counters_row(&with_count(connection, key, reply.clone())?) {
                 theirs if theirs.last() != ours.last() => (false, "the consumer groups differ"),
                 theirs => (theirs == *ours, "the counters of removed entries differ"),
             },
             Check::Groups(ours) => {
-                let theirs: HashMap<_, _> =
-                    items.map(|it| (word_of(it.field("name")), group_row(it))).collect();
-                (ours.iter().all(|row| theirs.get(&row[1]) == Some(row)), "the consumer groups differ")
+                let theirs: HashMap<_, _> = items.map(|it| (word_of(it.field("name")), it)).collect();
+                let mut is_equal = true;
+                for row in ours {
+                    is_equal = is_equal
+                        && match theirs.get(&row[1]) {
+                            Some(group) if group_row(group) == *row => true,
+                            Some(group) if with_stand_in(group) == *row => {
+                                needs_stand_in(connection, key, &row[1])?
+                            }
+                            _ => false,
+                        };
+                }
+                (is_equal, "the consumer groups differ")
             }
             Check::Consumers(ours) => {
                 let theirs: HashSet<_> = items.map(|it| word_of(it.field("name"))).collect();
-                (ours.iter().all(|row| theirs.contains(&row[2])), "the consumers differ")
+                let is_equal = match ours.iter().filter(|row| !theirs.contains(&row[2])).collect::<Vec<_>>()[..]
+                {
+                    [] => true,
+                    [row] if row[2].is_empty() => needs_stand_in(connection, key, &row[1])?,
+                    _ => false,
+                };
+                (is_equal, "the consumers differ")
             }
             Check::Pending(ours) => {
                 let theirs = items.map(|it| [0, 1, 3].map(|at| word_of(it.items().get(at))));
@@ -186,6 +228,6 @@ impl Check {
                     "the pending entries differ",
                 )
             }
-        }
+        })
     }
 }

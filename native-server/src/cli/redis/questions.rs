@@ -2,7 +2,7 @@
 
 use super::connection::Reply;
 use super::field_expiry::end_of;
-use super::groups::{self, Check};
+use super::groups::Check;
 use super::server::{SKEW_MS_MAX, Server, is_expiring, kind_named};
 use crate::admin::{Entry, Page};
 use crate::cli::loading::{Findings, Target};
@@ -213,10 +213,7 @@ impl<'a> Questions<'a> {
                 Expected::LastId(id) => {
                     (reply.field("last-generated-id") == Some(&text(id.as_bytes())), "the last ids differ")
                 }
-                Expected::Groups(check @ Check::Counters(_)) => {
-                    check.judge(&groups::with_count(&mut self.server.connection, &key, reply)?)
-                }
-                Expected::Groups(check) => check.judge(&reply),
+                Expected::Groups(check) => check.judge(&mut self.server.connection, &key, &reply)?,
                 Expected::Reply(expected, otherwise) => (reply == expected, otherwise),
             };
             match is_equal {

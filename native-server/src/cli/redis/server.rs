@@ -24,6 +24,10 @@ pub struct Server {
     pub key_count: Option<u64>,
     /// Those that have keys, if the user may ask.
     pub databases: Vec<u32>,
+    /// The user has heard what becomes of its released entries.
+    pub has_told_of_released: bool,
+    /// It has listed its databases, and none has keys.
+    lists_no_keys: bool,
     /// Its expiry times can be taken as they are. Otherwise a key gets the time that it has left.
     has_cluster_time: bool,
 }
@@ -54,8 +58,7 @@ impl Server {
         let its_seconds = time.items().first().and_then(|seconds| seconds.string().parse::<u64>().ok());
         let is_same_time = its_seconds
             .is_some_and(|seconds| seconds.saturating_mul(1_000).abs_diff(target.now_ms()) < SKEW_MS_MAX);
-        let is_kvorum = connection.info.line("kvorum_version").is_some()
-            || own_command.items().first().is_some_and(|command| *command != Reply::Nil);
+        let is_kvorum = is_kvorum(&mut connection, own_command)?;
         let says_cluster = match (hello("mode").as_str(), cluster.line("cluster_enabled")) {
             ("", None) => !connection.ask(["CLUSTER", "SLOTS"])?.items().is_empty(),
             (mode, is_enabled) => mode == "cluster" || is_enabled == Some("1"),
@@ -67,9 +70,15 @@ impl Server {
             field_expiry: FieldExpiry::of(&mut connection, is_same_time)?,
             key_count: count_keys(&mut connection)?,
             databases: databases_in(keyspace),
+            has_told_of_released: false,
+            lists_no_keys: matches!(keyspace, Reply::Text(_)) && databases_in(keyspace).is_empty(),
             has_cluster_time: has_pexpiretime && is_same_time,
             connection,
         })
+    }
+    /// Whether it is known to have had no keys in any database at the start.
+    pub fn is_empty(&self) -> bool {
+        self.lists_no_keys && self.key_count == Some(0) && !self.is_kvorum
     }
     /// How many keys it has evicted; `None` if they may be of another database.
     pub fn count_evictions(&mut self) -> Result<Option<u64>, String> {
@@ -99,6 +108,17 @@ impl Server {
             _ => Err(reply.refusal()),
         }
     }
+}
+
+/// `described` is its reply to `COMMAND INFO` about a command that only Kvorum has.
+fn is_kvorum(connection: &mut Connection, described: &Reply) -> Result<bool, String> {
+    if connection.info.says("NOPERM") && described.says("NOPERM") {
+        // A Redis says that a command is unknown before it looks at the rights.
+        let reply = connection.ask(["KV.EXPLAIN"])?;
+        return Ok(reply.says("NOPERM") || reply.says("wrong number of arguments"));
+    }
+    Ok(connection.info.line("kvorum_version").is_some()
+        || described.items().first().is_some_and(|command| *command != Reply::Nil))
 }
 
 /// A key or a field that is about to expire may be gone on one side.

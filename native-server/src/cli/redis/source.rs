@@ -4,7 +4,7 @@ use super::address::{Address, Endpoint};
 use super::connection::{Connection, Reply};
 use super::masters::{self, Masters, Redirection, SLOT_COUNT, redirections};
 use super::server::{Scan, Server};
-use super::warn;
+use super::{unloaded, warn};
 use crate::cli::loading::Target;
 use bytes::Bytes;
 use kvorum_core::ring::slot_of;
@@ -26,10 +26,25 @@ pub struct Source {
     routes: Vec<usize>,
 }
 
+/// Refuses the target's own keyspace. It would always be equal, and the first part of a collection would replace what is still to be read.
+fn check_is_other(server: &Server, address: &Address, target: &Target, keyspace: u8) -> Result<(), String> {
+    match &server.connection.info {
+        _ if !server.is_kvorum || address.database != u32::from(keyspace) => Ok(()),
+        Reply::Error(_) => {
+            Err(format!("{address} is a Kvorum node, and may be of this very cluster: let its user run INFO"))
+        }
+        info if info.line("kvorum_lineage") == target.lineage.as_deref() => Err(format!(
+            "{address} leads to this very cluster, and keyspace {keyspace} cannot be copied into itself or compared with itself"
+        )),
+        _ => Ok(()),
+    }
+}
+
 impl Source {
-    /// Finds all servers, and checks that they answer.
-    pub fn open(address: &Address, target: &Target) -> Result<Source, String> {
+    /// Finds all servers, and checks that they answer and are not the target's `keyspace` itself.
+    pub fn open(address: &Address, target: &Target, keyspace: u8) -> Result<Source, String> {
         let mut first = Server::of(masters::connect(address)?, target)?;
+        check_is_other(&first, address, target, keyspace)?;
         let mut source = Source {
             servers: Vec::new(),
             warnings: Vec::new(),
@@ -151,19 +166,18 @@ impl Source {
     pub fn key_count(&self) -> Option<u64> {
         self.servers.iter().map(|server| server.key_count).sum()
     }
-    /// Refuses the very keyspace that is written to: the first part of a collection would replace what is still to be read.
-    pub fn check_is_other(&self, target: &Target, keyspace: u8) -> Result<(), String> {
-        let (Server { connection, is_kvorum, .. }, address) = (&self.servers[0], &self.address);
-        match &connection.info {
-            _ if !is_kvorum || address.database != u32::from(keyspace) => Ok(()),
-            Reply::Error(_) => Err(format!(
-                "{address} is a Kvorum node, and may be of this very cluster: let its user run INFO"
-            )),
-            info if info.line("kvorum_lineage") == target.lineage.as_deref() => Err(format!(
-                "{address} is a Kvorum node of this very cluster, and keyspace {keyspace} cannot be copied into itself"
-            )),
-            _ => Ok(()),
-        }
+    /// Refuses a server that was started on files and has not loaded them. Adds a warning if that may be so.
+    pub fn check_is_loaded(&mut self) -> Result<(), String> {
+        // The masters of a cluster may share a folder.
+        let doubt = match &mut self.servers[..] {
+            [server] if !server.is_in_cluster => unloaded::check(server)?,
+            _ => None,
+        };
+        let of_empty = "the source has no keys in any database. If it was started on the files of a Redis, it has not loaded them: \
+            give their path to `kvorum import`, which says how";
+        self.warnings
+            .extend(doubt.or_else(|| self.servers.iter().all(Server::is_empty).then(|| of_empty.into())));
+        Ok(())
     }
     /// What the user should know before it is copied.
     pub fn notices(&self) -> impl Iterator<Item = String> {

@@ -76,11 +76,29 @@ impl<'a> Comparison<'a> {
             }
             self.compare_keys(source, changed()?)?;
         }
+        self.scan_source(source, |comparison, source, index, keys| {
+            comparison.find_missing(&mut source.servers[index], keys)?;
+            Ok(comparison.compare_keys(source, changed()?)?)
+        })
+    }
+    /// Compares only the keys that the source has.
+    pub fn run_on_subset(&mut self, source: &mut Source) -> Result<(), String> {
+        source.follow_redirections(self.target)?;
+        self.scan_source(source, |comparison, source, _, keys| {
+            comparison.progress.add(keys.len() as u64);
+            comparison.compare_keys(source, keys)
+        })
+    }
+    /// Hands each page of keys to `visit`, with the index of its server, and looks for keys that the scans hide.
+    fn scan_source<E: From<String>>(
+        &mut self,
+        source: &mut Source,
+        mut visit: impl FnMut(&mut Self, &mut Source, usize, Vec<Bytes>) -> Result<(), E>,
+    ) -> Result<(), E> {
         for index in 0..source.servers.len() {
             let mut scan = Scan::new(self.pattern);
             while let Some(keys) = scan.next(&mut source.servers[index])? {
-                self.find_missing(&mut source.servers[index], keys)?;
-                self.compare_keys(source, changed()?)?;
+                visit(self, source, index, keys)?;
             }
             let server = &mut source.servers[index];
             let count = if scan.check_count(server)? { SAMPLE_COUNT_MIN } else { SAMPLE_COUNT_MAX };

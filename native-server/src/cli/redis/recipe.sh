@@ -1,0 +1,45 @@
+# shellcheck shell=sh
+set -eu
+port=${SOURCE_PORT:-6390} pid='' has_keys='' has_failed=''
+copy=$(mktemp -d)
+trap 'stop; rm -rf "$copy"' EXIT
+trap 'exit 130' HUP INT TERM
+
+start() {
+  server=${SOURCE_SERVER:-$1}
+  chmod -R u+w "$copy"
+  : >"$copy/log"
+  "$server" --bind 127.0.0.1 --port "$port" --dir "$copy" --save '' --databases 1024 \
+    --auto-aof-rewrite-percentage 0 "$2" "$3" >>"$copy/log" 2>&1 &
+  pid=$!
+  until grep -q 'Ready to accept connections' "$copy/log"; do
+    if ! kill -0 "$pid" 2>/dev/null; then
+      pid=''
+      tail -n 20 "$copy/log" >&2
+      echo "the move is INCOMPLETE: $server has not started. SOURCE_SERVER names another program, SOURCE_PORT another port" >&2
+      exit 1
+    fi
+    sleep 0.1
+  done
+  grep -i -e 'truncat' -e 'critical' "$copy/log" >&2 || true
+}
+
+stop() {
+  [ -z "$pid" ] || { kill -9 "$pid" && wait "$pid"; } 2>/dev/null || true
+  pid=''
+  rm -rf "${copy:?}"/*
+}
+
+each_database() {
+  info=$("${server%server}cli" -h 127.0.0.1 -p "$port" info keyspace)
+  for database in $(echo "$info" | sed -n 's/^db\([0-9]*\):.*/\1/p'); do
+    has_keys=yes
+    import_database "$database" "$@" || has_failed=yes
+  done
+}
+
+finish() {
+  [ -n "$has_keys" ] || { echo "nothing was moved: $server has found no keys in the files" >&2; exit 1; }
+  [ -z "$has_failed" ] || { echo 'the move is INCOMPLETE: see the errors above' >&2; exit 1; }
+  echo 'each database of the files is verified' >&2
+}
