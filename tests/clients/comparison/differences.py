@@ -11,6 +11,7 @@ Three more need no code here, because such commands are never drawn:
 from __future__ import annotations
 
 import math
+import platform
 import re
 import time
 from collections.abc import Callable, Sequence
@@ -18,6 +19,9 @@ from typing import NamedTuple
 
 import groups
 from wire import Command, Connection, Reply
+
+#: Of a script's 2^63, Kvorum makes the least integer, as Redis does on x86. On other processors Redis makes the greatest.
+IS_X86 = platform.machine() == "x86_64"
 
 # The number of items that belong together, in replies whose order Redis does not specify.
 UNORDERED = {b"HGETALL": 2, b"HKEYS": 1, b"HVALS": 1, b"SMEMBERS": 1, b"SINTER": 1, b"SUNION": 1, b"SDIFF": 1}
@@ -91,8 +95,8 @@ def is_comparable(command: Command, setting: Setting) -> bool:
     if name in TIMEOUT_PLACES and command[TIMEOUT_PLACES[name]] in (b"1e400", b"1e-400"):
         # A timeout is a long double in Redis, and a double here.
         return False
-    if name.startswith(b"BITFIELD") and setting.in_script and {b"U63", b"I64"} & set(map(bytes.upper, command)):
-        # Lua may round such a number up to 2^63. Redis on x86 makes the least integer of that, Kvorum the greatest.
+    if not IS_X86 and name.startswith(b"BITFIELD") and setting.in_script and {b"U63", b"I64"} & set(map(bytes.upper, command)):
+        # Lua may round such a number up to 2^63.
         return False
     if name == b"BITFIELD" and any(is_between(word.lstrip(b"-"), 2**62, 2**63) for word in command):
         # The checks of Redis for overflow do overflow with such numbers, and it saturates at the wrong end.
@@ -365,8 +369,8 @@ def normal(command: Command, reply: Reply, is_redis_7_0: bool) -> Reply:
     if name.startswith((b"Z", b"BZ", b"GEO")):
         # Redis 7.0 writes scores with 17 digits. Redis 7.4 keeps a score of -0 in a large set, and makes it 0 in a small one.
         return rewrite(reply, by_value if is_redis_7_0 else shortest)
-    if reply.kind == "integer" and reply.text == b"-9223372036854775808":
-        # A script has 2^63 - 1 as a double, which Redis turns into the lowest integer.
+    if not IS_X86 and reply.kind == "integer" and reply.text == b"-9223372036854775808":
+        # A script has 2^63 - 1 as a double.
         return reply._replace(text=b"9223372036854775807")
     if name == b"BITFIELD":
         return reply._replace(items=tuple(normal(command, item, is_redis_7_0) for item in reply.items))
