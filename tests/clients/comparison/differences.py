@@ -77,7 +77,7 @@ def is_comparable(command: Command, setting: Setting) -> bool:
         return False
     if name in groups.NAMES and not groups.is_comparable(command, setting.is_redis_7_0):
         return False
-    if not all(word.startswith(b"{") for word in words_after(command, b"STORE")):
+    if not all(word.startswith(b"{") for word in words_after(command, b"STORE", b"PFMERGE")):
         # Damage has made a key of another slot, and COMMAND GETKEYS of Redis may not see it.
         return False
     if name.startswith((b"PF", b"GEO", b"SORT")) and len(command) > 1:
