@@ -47,7 +47,7 @@ const SPREAD_TYPES: &[(&str, &str, usize)] = &[
     ("Workers", "core/src/sim/workloads/workers.rs", 3),
     ("World", "core/src/sim/world/mod.rs", 10),
     ("Collection", "core/src/value/commands/collection.rs", 4),
-    ("Shape", "core/src/value/commands/collection.rs", 4),
+    ("Shape", "core/src/value/commands/collection.rs", 3),
     ("Draft", "core/src/value/draft.rs", 7),
     ("Held", "core/src/value/layout.rs", 5),
     ("Cell", "core/src/version/cell.rs", 3),

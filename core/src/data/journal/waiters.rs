@@ -6,6 +6,7 @@
 //!
 //! A new entry of a stream wakes one waiter of each consumer group, and every `XREAD` client. The number of
 //! undelivered entries is not tracked, so a consumer that gets entries wakes the next waiters of its group.
+//! The same happens when a group is moved back, or another stream takes the place of the key.
 
 use super::paxos::{ReplyTo, electorate, nearest};
 use crate::base::{BTreeMap, BTreeSet, Bug, MemberId, Micros, hash_key};
@@ -16,7 +17,7 @@ use crate::data::timers::Timer;
 use crate::data::timing::{WAITER_POLL_AFTER_WAKE, WAITER_POLL_EVERY, WATCHED_FOR};
 use crate::data::transport::Health;
 use crate::message::JournalMessage as Message;
-use crate::value::{Held, Kind, News, key_in};
+use crate::value::{Held, Kind, News, StreamState, element_in, key_in};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -42,9 +43,8 @@ pub struct Waiters {
     armed: Option<Micros>,
     /// Other nodes that wait, and until when.
     watchers: BTreeMap<Topic, SmallVec<[(MemberId, Micros); 2]>>,
-    /// What streams were like when their waiters were last woken. Most changes of a stream with groups are no
-    /// news to a waiter.
-    streams: BTreeMap<Topic, News>,
+    /// What the streams that are waited for were like at their last change.
+    streams: BTreeMap<Topic, StreamState>,
 }
 
 #[derive(Debug, Clone)]
@@ -53,6 +53,13 @@ struct Parked {
     topics: SmallVec<[Topic; 1]>,
     group: Group,
     until: Micros,
+}
+
+/// What a step has done to a stream.
+struct StreamChange {
+    topic: Topic,
+    length: u64,
+    news: News,
 }
 
 /// Those who wait for one key, by group and the longest first. It is never empty.
@@ -164,7 +171,7 @@ impl Waiters {
         self.arm(cx);
     }
 
-    /// Records have changed here.
+    /// Records have changed here. They come in their order, which has keys before elements.
     #[inline]
     pub fn on_changes<'a>(
         &mut self,
@@ -175,30 +182,64 @@ impl Waiters {
         if self.queues.is_empty() && self.watchers.is_empty() && self.streams.is_empty() {
             return;
         }
+        // The large streams among the changed keys, by the id of their elements.
+        let mut spread = BTreeMap::new();
         for (record_key, record) in changes {
-            let Some((_, key)) = key_in(record_key) else { continue };
-            // A deleted key, or one of any other type, may have been a stream. Its blocked consumers then
-            // have to get an error.
-            let is_awaited = |kind: &Kind| matches!(kind, Kind::List | Kind::SortedSet | Kind::Stream);
-            let kind = record.and_then(Kind::of_record).filter(is_awaited);
-            let topic = (id, hash_key(key), kind.unwrap_or(Kind::Stream));
-            let known = self.streams.remove(&topic);
-            if self.queues.contains_key(&topic) || self.watchers.contains_key(&topic) || known.is_some() {
-                let shape = kind
-                    .and(record)
-                    .and_then(|it| Held::of_record(&Bytes::copy_from_slice(it)).ok()?.shape());
-                let mut count = shape.map_or(0, |shape| shape.length);
-                if let Some(news) = shape.filter(|_| topic.2 == Kind::Stream).map(|shape| shape.news()) {
-                    self.streams.insert(topic, news);
-                    match known {
-                        Some(known) if known == news => continue,
-                        // All consumers of a group that is gone have to get an error.
-                        Some(known) if known.group_count > news.group_count => count = 0,
-                        _ => {}
-                    }
-                }
-                self.wake_everywhere(cx, topic, count);
+            if let Some((_, key)) = key_in(record_key) {
+                spread.extend(self.on_key(cx, id, hash_key(key), record));
+            } else if let Some((elements, key)) = element_in(record_key)
+                && let Some(change) = spread.get_mut(&elements)
+                && let Some(stream) = self.streams.get_mut(&change.topic)
+            {
+                change.news = change.news.max(stream.on_element(key, record));
             }
+        }
+        spread.into_values().for_each(|change| self.on_stream(cx, change));
+    }
+
+    /// Wakes the waiters of a changed key. Returns a large stream instead, with the id of its elements, because
+    /// its groups are among those.
+    fn on_key(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        hash: u64,
+        record: Option<&[u8]>,
+    ) -> Option<(u64, StreamChange)> {
+        let (kind, as_stream) = (record.and_then(Kind::of_record), (id, hash, Kind::Stream));
+        // A deleted key, or one of any other type, may have been a stream. Its blocked consumers then have to
+        // get an error.
+        if kind != Some(Kind::Stream) && self.is_awaited(as_stream) {
+            self.streams.remove(&as_stream);
+            self.wake_everywhere(cx, as_stream, 0);
+        }
+        let topic = Some((id, hash, kind?)).filter(|topic| self.is_awaited(*topic))?;
+        let held = Held::of_record(&Bytes::copy_from_slice(record?)).ok()?;
+        let shape = held.shape()?;
+        if topic != as_stream {
+            self.wake_everywhere(cx, topic, shape.length);
+            return None;
+        }
+        let news = self.streams.entry(topic).or_default().on_value(&held.bytes);
+        let change = StreamChange { topic, length: shape.length, news };
+        if shape.id > 0 {
+            return Some((shape.id, change));
+        }
+        self.on_stream(cx, change);
+        None
+    }
+
+    fn is_awaited(&self, topic: Topic) -> bool {
+        self.queues.contains_key(&topic)
+            || self.watchers.contains_key(&topic)
+            || self.streams.contains_key(&topic)
+    }
+
+    fn on_stream(&mut self, cx: &mut Context, StreamChange { topic, length, news }: StreamChange) {
+        match news {
+            News::Nothing => {}
+            News::Entries => self.wake_everywhere(cx, topic, length),
+            News::GroupGone => self.wake_everywhere(cx, topic, 0),
         }
     }
 

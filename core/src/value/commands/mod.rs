@@ -50,7 +50,7 @@ pub use lifetime::expiry_in;
 pub use listing::{cursor_of, hash_at, place_of};
 pub use response::{Item, Response};
 pub use run::integer;
-pub use stream::News;
+pub use stream::news::{News, StreamState};
 pub use stream::rows::{groups_cursor, is_group_row};
 
 const TABLES: [&[Definition]; 15] = [

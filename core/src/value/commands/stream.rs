@@ -10,9 +10,10 @@ mod portion;
 mod delivery;
 mod info;
 mod managing;
+pub(super) mod news;
 pub(super) mod rows;
 
-use super::collection::{Collection, Marks, Shape, unpack};
+use super::collection::{Collection, Marks, unpack};
 use super::definition::Effect::{Adds, Reads, Removes, Takes};
 use super::definition::{Definition, Timeout};
 use super::key_spec::{DELETE, INSERT, INSPECT, READ, UPDATE};
@@ -83,21 +84,6 @@ pub(super) fn text_of(id: Id) -> String {
 
 pub(super) fn last_id(marks: Marks) -> Id {
     id_of(marks[LAST], marks[LAST + 1])
-}
-
-/// What changes when a stream gets an entry or loses a group. Deliveries and acknowledgements leave it as it is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct News {
-    last_id: Id,
-    /// Its number of groups.
-    pub group_count: u64,
-}
-
-impl Shape {
-    /// Of a stream.
-    pub(crate) fn news(&self) -> News {
-        News { last_id: last_id(self.marks), group_count: self.marks[GROUP_COUNT] }
-    }
 }
 
 /// Reads an id, whose sequence number is `sequence` if it has none.

@@ -167,6 +167,12 @@ impl Group {
             ..Group::default()
         })
     }
+
+    /// Reads the last delivered id from the record of a group.
+    pub fn last_id_in(record: &[u8]) -> Option<Id> {
+        decode(record).ok().map(|[ms, sequence]| id_of(ms, sequence))
+    }
+
     pub fn find(stream: &Stream<'_>, draft: &mut Draft<'_>, name: &[u8]) -> Done<Option<Group>> {
         if name.len() > NAME_BYTES_MAX {
             return Ok(None);
