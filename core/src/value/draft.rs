@@ -18,7 +18,9 @@ use super::layout::{
     FieldEnds, Held, Indexed, KEY_HEAD_BYTES, Kind, Totals, Version, element_record, end_record, gone_at_ms,
     hash_of, key_record, key_record_for_lookup,
 };
-use super::{ANSWER_BYTES_MAX, Budget, Expiry, Gaps, Meter, Position, STEP_BYTES_MAX, Span, WriteSet};
+use super::{
+    ANSWER_BYTES_MAX, Budget, Expiry, Gaps, Meter, Position, ResponseIndex, STEP_BYTES_MAX, Span, WriteSet,
+};
 use crate::base::{BTreeMap, KeyspaceId, PageWriter, PartitionId, Random, RecordPage, Sabotage};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -52,6 +54,16 @@ pub trait Records {
     /// Whether a key of this hash may have been deleted after that step.
     fn may_be_deleted(&mut self, _hash: u32, _since: Position) -> Result<bool, Stop> {
         Ok(false)
+    }
+    /// A client watches a key of this hash that has expired, and is still stored.
+    fn watch_expired(&mut self, _hash: u32) {}
+    /// Whether [`Records::watch_expired`] was called for this hash, and its key is not deleted yet.
+    fn is_watched_as_expired(&mut self, _hash: u32) -> bool {
+        false
+    }
+    /// The step that has deleted this version of such a key and not written the key again, if that is known.
+    fn deleted_in(&mut self, _hash: u32, _version: Version) -> Result<Option<Position>, Stop> {
+        Ok(None)
     }
     /// The collection of this key has elements that its tree lacks. `.index` adds them.
     fn ask_for_index(&mut self, _key: &[u8]) {}
@@ -259,8 +271,8 @@ pub struct Draft<'a> {
     gaps: Gaps,
     random: Option<Random>,
     notes: Option<Box<notes::Notes>>,
-    /// Set when no further transaction may be in this step.
-    pub ends_step: bool,
+    /// Of the present command.
+    pub response_index: ResponseIndex,
     /// Of the last applied step, and of the step that these changes become.
     pub positions: [Position; 2],
     /// For the present transaction.
@@ -315,7 +327,7 @@ impl<'a> Draft<'a> {
             gaps: Gaps::default(),
             random: None,
             notes: None,
-            ends_step: false,
+            response_index: ResponseIndex::default(),
             positions: Default::default(),
             budget: Budget::new(None),
             step_bytes_max: STEP_BYTES_MAX,
@@ -471,6 +483,50 @@ impl<'a> Draft<'a> {
         let units = self.records.take_units();
         self.charge(units).map(|()| may_be)
     }
+
+    /// The present command answers with a watch of a key that the changes have deleted.
+    pub(super) fn watch_deleted(&mut self, key: &[u8]) {
+        self.latest.absences_mut().add_watch(key_record(hash_of(key), key), self.response_index);
+    }
+
+    /// See [`Records::watch_expired`].
+    pub(super) fn watch_expired(&mut self, key: &[u8]) {
+        self.records.watch_expired(hash_of(key));
+    }
+
+    /// Whether the last change of an absent key is known to be the deletion of this version.
+    pub(super) fn was_last_version(&mut self, key: &[u8], version: Version) -> Result<bool, Stop> {
+        let hash = hash_of(key);
+        let record_key = key_record(hash, key);
+        let mut sets = core::iter::once(&self.latest).chain(self.earlier.iter().rev());
+        if let Some(set) = sets.find(|set| set.get(&record_key).is_some()) {
+            return Ok(set.deleted_version(&record_key) == Some(version));
+        }
+        let Some(step) = self.records.deleted_in(hash, version)? else { return Ok(false) };
+        Ok(!self.may_be_deleted(hash, step)?)
+    }
+
+    /// Returns the version of a key that is about to be deleted, if a watch needs it. A sweep reads no other
+    /// strings.
+    fn watched_version(&mut self, hash: u32, key: &[u8]) -> Result<Option<Version>, Stop> {
+        if !self.records.is_watched_as_expired(hash) {
+            return Ok(None);
+        }
+        match self.stored_version(key) {
+            // What is damaged can still be deleted.
+            Err(Stop::Unreadable) => Ok(None),
+            found => found,
+        }
+    }
+
+    /// Deletes the record of a key, which has that [`Draft::watched_version`].
+    fn delete_key_record(&mut self, hash: u32, key: &[u8], watched_version: Option<Version>) {
+        self.latest.insert(key_record(hash, key), None);
+        if let Some(version) = watched_version {
+            self.latest.absences_mut().add_deleted(key_record(hash, key), version);
+        }
+    }
+
     /// A key with its value, expired or not.
     #[inline]
     fn entry<'k>(&mut self, key: &'k [u8]) -> Result<Entry<'k>, Stop> {
@@ -536,6 +592,9 @@ impl<'a> Draft<'a> {
     }
     fn store(&mut self, entry: Entry<'_>, next: Option<Held>) -> Result<(), Stop> {
         let Entry { key, hash, stored, elements, has_span, ref live, ref hidden, .. } = entry;
+        let may_have_expired = stored.is_some_and(|it| it.ends_ms.is_some() || it.field_ends.is_some());
+        let watched_version =
+            if may_have_expired && next.is_none() { self.watched_version(hash, key)? } else { None };
         let record = next.as_ref().map(Held::to_record);
         let (new, kept) = next
             .as_ref()
@@ -581,8 +640,10 @@ impl<'a> Draft<'a> {
         }
         // Those of a spread collection were counted as its elements went.
         set.freed_bytes += if old.element_count == 0 { old.bytes.saturating_sub(new.bytes) } else { 0 };
-        if stored.is_some() || record.is_some() {
+        if record.is_some() {
             set.insert(key_record(hash, key), record);
+        } else if stored.is_some() {
+            self.delete_key_record(hash, key, watched_version);
         }
         Ok(())
     }

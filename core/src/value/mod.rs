@@ -5,6 +5,7 @@
 //!
 //! `value` knows no voters, no ballots and no disks, and it is told what time it is.
 
+mod absences;
 mod budget;
 mod change;
 mod command;
@@ -19,6 +20,7 @@ mod transaction;
 mod watch;
 mod write_set;
 
+pub use absences::ResponseIndex;
 pub use budget::{Budget, Meter};
 pub use change::{Change, EventClasses};
 pub use command::{Command, Interpreter, Packed, Script};
@@ -42,6 +44,7 @@ pub use transaction::{Answers, Transaction, Verdict};
 pub use watch::{Position, Watch};
 pub use write_set::WriteSet;
 
+use absences::Absences;
 use draft::{BYTES_IN_UNIT, Elements, Entry, REMOVED_ONE_BY_ONE, REWRITTEN_BYTES_MAX, Written};
 use span::Gaps;
 use write_set::CHANGE_BYTES;

@@ -1,8 +1,8 @@
 //! Commands that take effect together or not at all, and what became of them.
 
 use super::{
-    ANSWER_BYTES_MAX, BYTES_IN_UNIT, Call, Command, Draft, ITEM_BYTES, Interpreter, Response, Script, Stop,
-    Watch,
+    ANSWER_BYTES_MAX, BYTES_IN_UNIT, Call, Command, Draft, ITEM_BYTES, Interpreter, Item, Response, Script,
+    Stop, Watch,
 };
 use crate::base::{DecodeError, MemberId, Reader, Writer};
 use alloc::{sync::Arc, vec::Vec};
@@ -155,11 +155,13 @@ impl Transaction {
             }
         }
         let (mut responses, mut bytes) = (SmallVec::new(), 0);
+        draft.response_index.command = 0;
         let mut take = |response: Response, draft: &mut Draft<'_>| {
             bytes += message_bytes(&response);
             // Items are copies, and the others share the bytes of a record.
             let copied_bytes = if matches!(response, Response::Items(_)) { response.byte_count() } else { 0 };
             responses.push(response);
+            draft.response_index.command += 1;
             if bytes > u64::from(ANSWER_BYTES_MAX) || draft.latest().bytes > draft.step_bytes_max {
                 return Err(Stop::TooLarge);
             }
@@ -249,6 +251,14 @@ impl Verdict {
             Verdict::Stopped(Stop::AnswerTooLarge(_) | Stop::TooLarge | Stop::TooLong | Stop::Skipped)
         )
     }
+
+    /// Replaces the response of that command, which is a watch, by one that no `EXEC` passes.
+    pub fn fail_watch(&mut self, command: usize) {
+        if let Verdict::Done(responses) = self {
+            responses[command] = Response::of(&[Item::Bulk(&Watch::Failed.to_bytes())]);
+        }
+    }
+
     /// The bytes of its values.
     pub fn byte_count(&self) -> u64 {
         if let Verdict::Done(responses) = self {

@@ -2,9 +2,16 @@
 //!
 //! A key that is there has a version. A key that is absent has none, and may come and go. So its watch names the last step, and the
 //! records tell whether the key was deleted after that.
+//!
+//! If the watch's own step has deleted the key, it names that step. The leader sees the rest of the step before it answers, and
+//! answers [`Watch::Failed`] if the key is written again there (`absences.rs`).
+//!
+//! An expired key may be stored still, and its removal is no change. The leader that has answered its watch notes which version it
+//! deletes. Another owner cannot tell that from a key that came and went, so there the watch fails.
 
-use super::{Draft, Stop, Version, hash_of};
+use super::{Draft, Held, Stop, Version, hash_of};
 use crate::base::{DecodeError, Reader, Writer};
+use alloc::vec::Vec;
 
 /// The place of a step in its journal. Later steps have greater ones, also where a crash has taken steps back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -18,7 +25,7 @@ pub struct Position {
 /// See the module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Watch {
-    /// The `WATCH` has failed, so the key counts as changed.
+    /// The `WATCH` has failed, or the key has changed before its answer.
     #[default]
     Failed,
     /// The key had this version.
@@ -35,27 +42,36 @@ impl Watch {
     /// Looks at a key.
     pub(super) fn of(draft: &mut Draft<'_>, key: &[u8]) -> Result<Watch, Stop> {
         if let Some(held) = draft.find(key)?.live {
-            let next_ms = if held.field_ends().is_some() { draft.next_field_end(key)? } else { None };
-            return Ok(
-                next_ms.map_or(Watch::Present(held.version), |next_ms| Watch::Until(held.version, next_ms))
-            );
+            return Watch::of_live(draft, key, &held);
         }
         Ok(match draft.stored_version(key)? {
-            Some(version) => Watch::Expired(version),
-            // A deletion later in the same step could not be told from this one.
+            Some(version) => {
+                draft.watch_expired(key);
+                Watch::Expired(version)
+            }
             None if draft.has_deleted(key) => {
-                draft.ends_step = true;
+                draft.watch_deleted(key);
                 Watch::Absent(draft.positions[1])
             }
             None => Watch::Absent(draft.positions[0]),
         })
     }
+
+    fn of_live(draft: &mut Draft<'_>, key: &[u8], held: &Held) -> Result<Watch, Stop> {
+        let next_ms = if held.field_ends().is_some() { draft.next_field_end(key)? } else { None };
+        Ok(next_ms.map_or(Watch::Present(held.version), |next_ms| Watch::Until(held.version, next_ms)))
+    }
+
     /// Whether the key is unchanged. It may say no although it is: after a restart, or after very many deletions of other keys.
     pub(super) fn holds(self, draft: &mut Draft<'_>, key: &[u8]) -> Result<bool, Stop> {
         Ok(match (self, draft.stored_version(key)?) {
             (Watch::Present(seen), Some(stored)) => seen == stored && draft.find(key)?.live.is_some(),
-            (Watch::Until(..), Some(_)) => Watch::of(draft, key)? == self,
+            (Watch::Until(..), Some(_)) => match draft.find(key)?.live {
+                Some(held) => Watch::of_live(draft, key, &held)? == self,
+                None => false,
+            },
             (Watch::Expired(seen), Some(stored)) => seen == stored && draft.find(key)?.live.is_none(),
+            (Watch::Expired(seen), None) => draft.was_last_version(key, seen)?,
             (Watch::Absent(since), None) => {
                 !draft.has_deleted(key) && !draft.may_be_deleted(hash_of(key), since)?
             }
@@ -93,6 +109,14 @@ impl Watch {
             _ => return Err(r.error("a watch")),
         })
     }
+
+    /// Returns the answer of `.version`, which is a bulk string.
+    pub(super) fn to_bytes(self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        self.encode(&mut Writer(&mut bytes));
+        bytes
+    }
+
     /// Reads the answer of `.version`.
     pub fn parse(bytes: &[u8]) -> Option<Watch> {
         Watch::decode(&mut Reader::new(bytes)).ok()

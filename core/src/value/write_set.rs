@@ -1,6 +1,6 @@
 //! The changes of records that commands have made: what becomes a step.
 
-use super::{Span, Totals};
+use super::{Absences, ResponseIndex, Span, Totals, Version};
 use crate::base::{BTreeMap, Filter, PageWriter, RecordPage, checksum, compare, key_prefix};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -65,6 +65,7 @@ pub struct WriteSet {
     pub timed_end_ms: Option<u64>,
     /// Has all keys of `changes`.
     filter: Option<Box<KeyFilter>>,
+    absences: Option<Box<Absences>>,
 }
 
 /// A Bloom filter of record keys.
@@ -86,6 +87,9 @@ impl WriteSet {
         let size = |record: &Option<Bytes>| record.as_ref().map_or(0, |bytes| bytes.len() as u64);
         let (key_bytes, record_bytes) = (CHANGE_BYTES + record_key.len() as u64, size(&record));
         self.bytes += record_bytes;
+        if let Some(absences) = &mut self.absences {
+            absences.on_change(&record_key);
+        }
         if self.changes.len() >= self.filter.as_ref().map_or(FILTERED_COUNT_MIN, |filter| filter.capacity) {
             self.build_filter();
         }
@@ -105,6 +109,9 @@ impl WriteSet {
         self.filter = Some(Box::new(KeyFilter { bits, capacity }));
     }
     pub(super) fn remove(&mut self, span: Span) {
+        if let Some(absences) = &mut self.absences {
+            absences.on_removed(&span);
+        }
         let covered: Vec<Bytes> = self.within(&span).map(|(record_key, _)| record_key.clone()).collect();
         for record_key in covered {
             let record = self.changes.remove(&record_key[..]).flatten().unwrap_or_default();
@@ -196,14 +203,46 @@ impl WriteSet {
     pub fn records(&self) -> impl ExactSizeIterator<Item = (&[u8], Option<&[u8]>)> {
         self.changes.iter().map(|(key, record)| (&key.bytes[..], record.as_deref()))
     }
+
+    pub(super) fn absences_mut(&mut self) -> &mut Absences {
+        self.absences.get_or_insert_default()
+    }
+
+    /// Whether a watch names the step of these changes, and is wrong without it.
+    #[inline]
+    pub fn is_named_by_watch(&self) -> bool {
+        self.absences.as_deref().is_some_and(Absences::has_watches)
+    }
+
+    /// The watches of deleted keys that were changed again. They have to [fail](super::Verdict::fail_watch).
+    #[inline]
+    pub fn broken_watches(&self) -> &[ResponseIndex] {
+        self.absences.as_deref().map_or(&[], Absences::broken)
+    }
+
+    /// The hashes and versions of the keys that were watched as expired, and whose deletion is their last
+    /// change.
+    #[inline]
+    pub fn deleted_versions(&self) -> impl Iterator<Item = (u32, Version)> {
+        self.absences.as_deref().into_iter().flat_map(Absences::deleted_versions)
+    }
+
+    /// The same for one key.
+    pub(super) fn deleted_version(&self, record_key: &[u8]) -> Option<Version> {
+        self.absences.as_ref()?.deleted_version(record_key)
+    }
+
     pub(super) fn append(&mut self, later: WriteSet) {
-        if self.bytes == 0 {
+        if self.bytes == 0 && self.absences.is_none() {
             (self.removed, self.changes, self.bytes) = (later.removed, later.changes, later.bytes);
             self.filter = later.filter;
         } else {
             later.removed.into_iter().for_each(|span| self.remove(span));
             later.changes.into_iter().for_each(|(key, record)| self.insert(key.bytes, record));
             self.bytes += later.notes.len() as u64;
+        }
+        if let Some(absences) = later.absences {
+            self.absences_mut().append(*absences);
         }
         self.notes.extend(later.notes);
         (self.totals, self.adds) = (later.totals, self.adds || later.adds);

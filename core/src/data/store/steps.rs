@@ -1,7 +1,7 @@
 //! Writes to a journal: promises, accepted steps, and the changes of applied ones. Each is one batch, so a crash leaves it whole
 //! or absent. Which steps are decided, the part `journal` knows.
 
-use super::deletions::Deletions;
+use super::deletions::{Deletions, ExpiredWatches};
 use super::journal::{ByJournal, Journal, State};
 use super::key::{JournalId, history_key, marker_key, push_record_key, records_range, state_key, step_key};
 use super::key::{SystemKey, system_key};
@@ -37,6 +37,7 @@ pub struct Journals {
     pub(super) generation: u64,
     /// At least the length of all their lists of deletions.
     pub(super) deletion_count: usize,
+    pub(super) expired_watches: ExpiredWatches,
     /// Keys and values are put together here.
     pub(super) scratch: Vec<u8>,
 }
@@ -209,6 +210,7 @@ impl Store {
         (state.applied, state.promised) = (step.id, state.promised.max(step.id.name));
         state.summary.clone_from(&step.summary);
         self.write_state(id, state, purpose)?;
+        self.journals.expired_watches.on_applied(id, step.id.position(), step.deleted_versions());
         let journal = self.journals.all.get_mut(id);
         journal.applying = None;
         if is_lone {
@@ -250,6 +252,7 @@ impl Store {
             (state.summary.totals, state.summary.is_imported) = (set.totals, true);
             self.write_state(id, state, purpose)?;
         }
+        self.journals.expired_watches.on_applied(id, applied.position(), set.deleted_versions());
         let journal = self.journals.all.get_mut(id);
         (journal.state.applied, journal.is_private) = (applied, true);
         (journal.ticket, journal.lone_ticket) = (self.last, self.last);

@@ -22,6 +22,7 @@ mod registers;
 mod replica;
 mod stalls;
 mod waiters;
+mod watches;
 
 mod anti_entropy;
 mod checkpoint;

@@ -13,7 +13,7 @@
 
 use crate::base::{DecodeError, Reader, Writer};
 use crate::message::Ballot;
-use crate::value::{Position, Span, Totals, WriteSet};
+use crate::value::{Position, Span, Totals, Version, WriteSet};
 use crate::version::{Actor, Hlc};
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -48,10 +48,18 @@ pub struct Summary {
 type Change<'a> = (&'a [u8], Option<&'a [u8]>);
 
 /// A step with its bytes. Cheap to clone.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct Step(Arc<Encoded>);
 
-#[derive(Debug, PartialEq, Eq)]
+impl PartialEq for Step {
+    fn eq(&self, other: &Step) -> bool {
+        self.0.bytes == other.0.bytes
+    }
+}
+
+impl Eq for Step {}
+
+#[derive(Debug)]
 struct Encoded {
     parts: StepParts,
     bytes: Bytes,
@@ -59,6 +67,7 @@ struct Encoded {
     notes_bytes: usize,
     changes_at: usize,
     change_count: usize,
+    deleted_versions: Vec<(u32, Version)>,
 }
 
 /// What a step says beside its changes.
@@ -164,6 +173,7 @@ impl Step {
             notes_bytes,
             changes_at,
             change_count: set.records().len(),
+            deleted_versions: set.deleted_versions().collect(),
         }))
     }
     /// Reads a step from bytes that may be anything.
@@ -192,7 +202,14 @@ impl Step {
             change_count += 1;
         }
         let parts = StepParts { id, after, summary, adds, freed_bytes, answers, removed };
-        Ok(Step(Arc::new(Encoded { parts, bytes, notes_bytes, changes_at, change_count })))
+        Ok(Step(Arc::new(Encoded {
+            parts,
+            bytes,
+            notes_bytes,
+            changes_at,
+            change_count,
+            deleted_versions: Vec::new(),
+        })))
     }
     /// Its bytes.
     pub fn bytes(&self) -> &Bytes {
@@ -206,6 +223,12 @@ impl Step {
     pub fn notes(&self) -> &[u8] {
         &self.0.bytes[self.0.changes_at - self.0.notes_bytes..self.0.changes_at]
     }
+
+    /// See [`WriteSet::deleted_versions`]. They are not among its bytes, so only its maker has them.
+    pub fn deleted_versions(&self) -> impl Iterator<Item = (u32, Version)> {
+        self.0.deleted_versions.iter().copied()
+    }
+
     /// The step before it.
     pub fn before(&self) -> StepId {
         StepId { name: self.after, index: self.id.index - 1 }

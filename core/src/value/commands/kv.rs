@@ -137,9 +137,8 @@ fn compare_and_set(run: &mut Run<'_, '_>) -> Done {
 
 /// For `WATCH`: the [`Watch`] of a key of any type.
 fn version(run: &mut Run<'_, '_>) -> Done {
-    let mut bytes = Vec::new();
-    Watch::of(run.draft, run.args.get(0))?.encode(&mut Writer(&mut bytes));
-    run.out.bulk(&bytes)
+    let watch = Watch::of(run.draft, run.args.get(0))?;
+    run.out.bulk(&watch.to_bytes())
 }
 
 /// For `RENAME` across slots: deletes a key if it has this version. Answers whether the key is gone.

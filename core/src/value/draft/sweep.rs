@@ -2,7 +2,7 @@
 
 use super::{Draft, Elements, ONE_BY_ONE_BYTES_MAX, Stop, Stored};
 use crate::base::Micros;
-use crate::value::layout::{End, Indexed, end_in, end_record, key_record};
+use crate::value::layout::{End, Indexed, end_in, end_record};
 
 /// Which keys a sweep removes.
 #[derive(Debug, Clone, Copy)]
@@ -100,13 +100,14 @@ impl Draft<'_> {
         stored: Stored,
         elements: Option<Elements>,
     ) -> Result<(), Stop> {
+        let watched_version = self.watched_version(end.1, key)?;
         match elements {
             Some(elements) => self.drop_elements(elements)?,
             None => self.latest.freed_bytes += stored.bytes,
         }
         self.index_field_ends(end.1, key, stored.field_ends, None);
+        self.delete_key_record(end.1, key, watched_version);
         let set = &mut self.latest;
-        set.insert(key_record(end.1, key), None);
         set.insert(end_record(end, key), None);
         set.totals.remove(stored.bytes, stored.element_count, Some(end.0));
         Ok(())

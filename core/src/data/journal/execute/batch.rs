@@ -44,11 +44,12 @@ fn run_several(
     let ends_at = draft.budget.time() + IN_PLACE_TIME;
     for transaction in transactions {
         let time = draft.budget.time();
-        let is_full = answer_bytes >= u64::from(transaction.batch_bytes_max) || draft.ends_step;
+        let is_full = answer_bytes >= u64::from(transaction.batch_bytes_max);
         if !verdicts.is_empty() && (is_full || time >= ends_at) {
             break;
         }
         draft.budget.end_at(time + IN_PLACE_TIME);
+        draft.response_index.transaction = verdicts.len();
         // Limits and eviction look at the changes of the present transaction only.
         let writes = transaction.may_write();
         if writes {

@@ -56,9 +56,9 @@ pub struct StepBuilder {
     sabotage: Sabotage,
     is_job: bool,
     flushing: Flushing,
-    /// The encoded answers to each request so far, and those of them that the step stores.
-    answers: Vec<Bytes>,
-    stored: Vec<(Actor, Hlc, Bytes)>,
+    /// The answers to each request so far, and what the step stores of them. They are encoded last, because
+    /// a later request may break a watch among them.
+    answers: Vec<(Answers, Option<StoredAnswers>)>,
     answer_bytes: u64,
     /// [`FULL_BYTES`], or less for owners that lack space.
     full_bytes: u64,
@@ -67,6 +67,27 @@ pub struct StepBuilder {
     began_at: Option<Micros>,
     /// A transaction was left to another step, because it would have waited for the disk.
     has_missed: bool,
+}
+
+/// Which answers to a request its step stores.
+#[derive(Debug, Clone)]
+struct StoredAnswers {
+    request: RequestName,
+    /// So many from the first one on.
+    count: usize,
+    /// See [`ReadsInBatches`].
+    left_out: Vec<usize>,
+}
+
+impl StoredAnswers {
+    /// Returns their bytes. `all` are those of all answers.
+    fn encode(&self, mut answers: Answers, all: &Bytes) -> Bytes {
+        if self.count == answers.verdicts.len() && self.left_out.is_empty() {
+            return all.clone();
+        }
+        self.left_out.iter().for_each(|at| answers.verdicts[*at] = Verdict::Stopped(Stop::AnswerLost));
+        answers.first_to_bytes(self.count)
+    }
 }
 
 /// Chooses the reads of a request whose answers the step does not store. A read cannot run again once a later
@@ -128,7 +149,6 @@ impl StepBuilder {
             is_job,
             flushing: Flushing { keys_max: cx.config().flush_keys_max, is_followed, room_bytes: u64::MAX },
             answers: Vec::new(),
-            stored: Vec::new(),
             answer_bytes: 0,
             full_bytes: FULL_BYTES,
             transaction_count: 0,
@@ -153,6 +173,7 @@ impl StepBuilder {
         self.full_bytes = self.full_bytes.min(work.room_bytes / 2);
         draft.flushing = Some(Flushing { room_bytes: work.room_bytes, ..self.flushing });
         draft.version = Version { actor, stamp, index: 0 };
+        draft.response_index.request = self.answers.len();
         let mut answers = Answers { time_ms: draft.now_ms(), verdicts: Vec::new(), full: Vec::new() };
         // The verdicts up to the last change are stored. If the others are lost, their transactions are asked
         // again.
@@ -170,6 +191,7 @@ impl StepBuilder {
                 continue;
             }
             let step_bytes = draft.latest().bytes;
+            draft.response_index.transaction = answers.verdicts.len();
             let Some(verdict) = self.run(request, number, transaction, draft, interpreter) else { break };
             let (bytes, set) = (verdict.message_bytes(), draft.latest());
             let has_changed = matches!(verdict, Verdict::Done(_)) && set.bytes > 0;
@@ -199,25 +221,21 @@ impl StepBuilder {
         if answers.verdicts.is_empty() && !request.transactions.is_empty() {
             return false;
         }
-        let bytes = answers.to_bytes();
         // A request is remembered even if it has changed nothing, because a late copy of it might.
         let is_idle = self.sabotage.is(Bug::IdleRequestForgotten) && stored_count == 0;
+        let mut stored = None;
         if request.transactions.iter().any(Transaction::may_write)
             && !is_idle
             && !self.sabotage.is(Bug::RequestNotRemembered)
         {
             remember(&mut self.summary, request, self.wall_ms);
-            reads.left_out.iter().for_each(|at| answers.verdicts[*at] = Verdict::Stopped(Stop::AnswerLost));
-            let stored = if stored_count == answers.verdicts.len() && reads.left_out.is_empty() {
-                bytes.clone()
-            } else {
-                answers.first_to_bytes(stored_count)
-            };
-            if stored.len() < 512 || !self.sabotage.is(Bug::LargeAnswerNotStored) {
-                self.stored.push((actor, stamp, stored));
-            }
+            stored = Some(StoredAnswers {
+                request: (actor, stamp),
+                count: stored_count,
+                left_out: reads.left_out,
+            });
         }
-        self.answers.push(bytes);
+        self.answers.push((answers, stored));
         true
     }
 
@@ -232,7 +250,7 @@ impl StepBuilder {
         interpreter: &mut dyn Interpreter,
     ) -> Option<Verdict> {
         let (is_first, time) = (self.transaction_count == 0, draft.budget.time());
-        let is_full = draft.latest().bytes.max(self.answer_bytes) >= self.full_bytes || draft.ends_step;
+        let is_full = draft.latest().bytes.max(self.answer_bytes) >= self.full_bytes;
         // Reading ahead for a long batch may have used up the turn. With one transaction in each step, that
         // would be repeated for each.
         let in_place_until = TURN_TIME.max(*self.began_at.get_or_insert(time) + IN_PLACE_TIME);
@@ -269,13 +287,27 @@ impl StepBuilder {
         self.has_missed
     }
 
-    pub fn finish(self, draft: Draft<'_>, has_swept: bool) -> Built {
+    pub fn finish(mut self, draft: Draft<'_>, has_swept: bool) -> Built {
         let set = draft.finish();
-        let step = step_of(self.setting.last(), self.name, self.summary, &set, self.stored);
+        for watch in set.broken_watches() {
+            self.answers[watch.request].0.verdicts[watch.transaction].fail_watch(watch.command);
+        }
+        let (mut encoded, mut stored) = (Vec::with_capacity(self.answers.len()), Vec::new());
+        for (answers, part) in self.answers {
+            let all = answers.to_bytes();
+            if let Some(part @ StoredAnswers { request: (actor, stamp), .. }) = part {
+                let bytes = part.encode(answers, &all);
+                if bytes.len() < 512 || !self.sabotage.is(Bug::LargeAnswerNotStored) {
+                    stored.push((actor, stamp, bytes));
+                }
+            }
+            encoded.push(all);
+        }
+        let step = step_of(self.setting.last(), self.name, self.summary, &set, stored);
         Built {
             step,
             has_swept,
-            answers: self.answers,
+            answers: encoded,
             removed_end_ms: set.removed_end_ms,
             timed_end_ms: set.timed_end_ms,
         }

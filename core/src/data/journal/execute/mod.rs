@@ -170,12 +170,13 @@ impl Executor {
         let mut source = Source::new((&mut *cx, &mut self.unindexed), id, None, &|_| false);
         let mut draft = setting.draft(&mut source, name, None);
         draft.version = version;
-        let verdicts = batch::run(transactions, &mut draft, None);
-        // A watch may name the step that removes its expired key.
-        let needs_changes = may_write || draft.ends_step;
+        let mut verdicts = batch::run(transactions, &mut draft, None);
         let (time_ms, set) = (draft.now_ms(), draft.finish());
         if stop_in(&verdicts).is_some() {
             return None;
+        }
+        for watch in set.broken_watches() {
+            verdicts[watch.transaction].fail_watch(watch.command);
         }
         if !set.is_empty() {
             match cx.store.apply_alone(id, name, &set, purpose_of(set.adds, set.freed_bytes)) {
@@ -184,7 +185,7 @@ impl Executor {
                     self.on_applied(cx, id, setting.totals(), &set.totals);
                     self.note_expiries(cx, id, set.removed_end_ms, set.timed_end_ms);
                 }
-                Err(_) if needs_changes => return None,
+                Err(_) if may_write || set.is_named_by_watch() => return None,
                 // A read that cannot remove an expired key is answered all the same.
                 Err(_) => {}
             }

@@ -7,7 +7,7 @@ use crate::data::store::JournalId;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::{self, CacheShards};
 use crate::storage::Storage;
-use crate::value::{Position, Records, Span, Stop};
+use crate::value::{Position, Records, Span, Stop, Version};
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::{Buf, Bytes};
 
@@ -198,6 +198,18 @@ impl<A: Access> Records for Source<'_, '_, A> {
         let (may_be, count) = self.shard.with(|cx, _| cx.store.may_be_deleted(self.id, hash, since))?;
         self.units += count as u64 / 64;
         Ok(may_be)
+    }
+
+    fn watch_expired(&mut self, hash: u32) {
+        let _ = self.shard.with(|cx, _| cx.store.watch_expired(self.id, hash));
+    }
+
+    fn is_watched_as_expired(&mut self, hash: u32) -> bool {
+        self.shard.with(|cx, _| cx.store.is_watched_as_expired(self.id, hash)) == Ok(true)
+    }
+
+    fn deleted_in(&mut self, hash: u32, version: Version) -> Result<Option<Position>, Stop> {
+        self.shard.with(|cx, _| cx.store.deleted_in(self.id, hash, version))
     }
 
     fn ask_for_index(&mut self, key: &[u8]) {

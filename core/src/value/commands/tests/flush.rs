@@ -72,3 +72,23 @@ fn a_sweep_or_an_eviction_removes_a_collection_whole_or_not_at_all() {
         assert_eq!(after.records.len(), if is_removed { 0 } else { before.records.len() });
     }
 }
+
+#[test]
+fn a_flush_by_span_does_not_hide_a_write_behind_a_watch_of_a_deleted_key() {
+    let mut partition = Partition::default();
+    partition.run("mset k 1 a 1 b 1 c 1 d 1 e 1");
+    let mut records = &partition.records;
+    let mut draft = Draft::new(&mut records, partition.totals, Time::at(1));
+    (draft.has_all_keys, draft.flushing) = (true, Some(FLUSHING));
+    for lines in [&["del k"][..], &[".version k"], &["set k 2", ".flush"]] {
+        assert_eq!(draft.latest().broken_watches(), []);
+        draft.begin();
+        for line in lines {
+            command_of(line).run(&mut draft, None).unwrap();
+        }
+        draft.end(true);
+    }
+    let set = draft.finish();
+    assert!(is_flush(&set.removed));
+    assert_eq!(set.broken_watches().len(), 1);
+}
