@@ -1,8 +1,8 @@
 //! Clients of a strong keyspace that ask at a steady rate, whatever became of their earlier requests. So a node that fails for a third of
 //! the time fails a third of its requests. `checkers/progress.rs` counts them.
 //!
-//! Some of them watch a key that is mostly absent, see it come and go, and then commit. That commit must fail (C1). Runs with job queues
-//! have only these.
+//! Some of them watch a key that is mostly absent, see it come and go, and then commit. That commit must fail (C1). The key may have just
+//! expired, or be deleted in the step of the watch. Runs with job queues have only these clients.
 
 use super::Workload;
 use super::bank::long_script;
@@ -47,7 +47,10 @@ pub(crate) struct Steady {
 enum Asked {
     Job,
     /// The stages of a watcher, in their order.
+    Expire(Bytes),
     Watch(Bytes),
+    /// A batch that writes the key, deletes it and watches it. It may then have the key come and go.
+    WatchDeleted(Bytes),
     Come(Bytes, Watch),
     Go(Bytes, Watch),
     Commit(Bytes),
@@ -60,6 +63,17 @@ pub(crate) fn key_of(journal: u64, name: &str) -> Bytes {
 
 fn op(name: &str, words: &[&[u8]]) -> Op {
     Op::call(Call::of(name, words))
+}
+
+/// Writes a key and deletes it in one transaction, whose step shows only the deletion.
+fn come_and_go(key: &[u8]) -> Op {
+    let calls = [Call::of("set", &[key, b"job"]), Call::of("del", &[key])];
+    Op::Run(Transaction::of(calls.map(Command::from)).into())
+}
+
+fn watch_in(reply: &Reply) -> Option<Watch> {
+    let Item::Bulk(bytes) = reply.response()?.items().next()? else { return None };
+    Watch::parse(bytes)
 }
 
 impl Steady {
@@ -135,18 +149,21 @@ impl Steady {
     fn advance(&mut self, cx: &mut Context<'_>, asked: Asked, reply: &Reply) -> Option<()> {
         match (asked, reply) {
             (Asked::Job, _) => self.job_at = cx.cluster.now + JOB_PAUSE,
-            (Asked::Watch(key), _) => {
-                let Item::Bulk(text) = reply.response()?.items().next()? else { return None };
-                let come = match self.random.below(3) {
-                    0 => op("psetex", &[&key, b"20", b"job"]),
-                    1 => op("set", &[&key, b"job"]),
-                    _ => op("rpush", &[&key, b"job"]),
-                };
-                self.ask_steadily(cx, Some(Asked::Come(key, Watch::parse(text)?)), come, 0);
+            (Asked::Expire(key), _) => {
+                let version = op(".version", &[&key]);
+                self.ask_steadily(cx, Some(Asked::Watch(key)), version, 5);
+            }
+            (Asked::Watch(key), _) => self.come(cx, key, watch_in(reply)?),
+            (Asked::WatchDeleted(key), Reply::Batch(replies)) => {
+                let watch = watch_in(replies.get(1)?)?;
+                match replies.get(2) {
+                    Some(Reply::Ran(_)) => self.commit(cx, key, watch, 100),
+                    _ => self.come(cx, key, watch),
+                }
             }
             // The key has changed since the watch, unless it was of another type. So the commit fails, whatever else happens.
-            (Asked::Come(key, watch), _)
-                if matches!(reply.response()?, Response::Ok | Response::Integer(_)) =>
+            (Asked::Come(key, watch), Reply::Ran(responses))
+                if matches!(responses.first()?, Response::Ok | Response::Integer(_)) =>
             {
                 let (go, way) = (op("del", &[&key]), self.random.below(4));
                 match way {
@@ -170,6 +187,30 @@ impl Steady {
             _ => return None,
         }
         Some(())
+    }
+
+    fn begin_watcher(&mut self, cx: &mut Context<'_>) {
+        let key = self.key("watched", 8);
+        let (asked, first) = match self.random.below(4) {
+            0 => (Asked::Expire(key.clone()), op("psetex", &[&key, b"1", b"job"])),
+            1 => {
+                let again = self.random.chance(1, 2).then(|| come_and_go(&key));
+                let all = [come_and_go(&key), op(".version", &[&key])].into_iter().chain(again);
+                (Asked::WatchDeleted(key), Op::batch(all, 1 << 20).expect("all are transactions"))
+            }
+            _ => (Asked::Watch(key.clone()), op(".version", &[&key])),
+        };
+        self.ask_steadily(cx, Some(asked), first, 0);
+    }
+
+    fn come(&mut self, cx: &mut Context<'_>, key: Bytes, watch: Watch) {
+        let come = match self.random.below(4) {
+            0 => op("psetex", &[&key, b"20", b"job"]),
+            1 => op("set", &[&key, b"job"]),
+            2 => come_and_go(&key),
+            _ => op("rpush", &[&key, b"job"]),
+        };
+        self.ask_steadily(cx, Some(Asked::Come(key, watch)), come, 0);
     }
 
     fn commit(&mut self, cx: &mut Context<'_>, key: Bytes, watch: Watch, pause_ms: u64) {
@@ -201,9 +242,7 @@ impl Workload for Steady {
             let job = long_script(key_of(0, "jobs done"), self.work_ms);
             self.ask_steadily(cx, Some(Asked::Job), job, 0);
         } else if self.random.chance(1, if cx.checkers.progress.is_some() { 8 } else { 30 }) {
-            let key = self.key("watched", 8);
-            let version = op(".version", &[&key]);
-            self.ask_steadily(cx, Some(Asked::Watch(key)), version, 0);
+            self.begin_watcher(cx);
         } else if cx.checkers.progress.is_some() {
             let op = self.draw(cx.cluster.options.value_bytes_max);
             self.ask_steadily(cx, None, op, 0);
