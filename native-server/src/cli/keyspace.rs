@@ -14,14 +14,14 @@ use serde::Deserialize;
 /// What `kvorum keyspace` does.
 #[derive(Debug, Subcommand)]
 pub enum KeyspaceCommand {
-    /// List the keyspaces with their settings and sizes
+    /// List the databases with their settings and sizes
     List {
         #[command(flatten)]
         admin: AdminOptions,
     },
-    /// Create a keyspace
+    /// Create a database
     Create {
-        /// Number of the keyspace, as in SELECT: 2 to 15. Keyspaces 0 and 1 always exist
+        /// Number of the database, as in SELECT: 2 to 15. Databases 0 and 1 always exist
         number: u8,
         /// Consistency mode; cannot be changed later. `available`: a write succeeds on any W reachable nodes, and conflicts are
         /// resolved later. `strong`: linearizable; each request needs a majority of the key's owners
@@ -39,10 +39,10 @@ pub enum KeyspaceCommand {
         #[command(flatten)]
         admin: AdminOptions,
     },
-    /// Change R, W, the durability or the limits of a keyspace
+    /// Change R, W, the durability or the limits of a database
     #[command(group = clap::ArgGroup::new("change").args(["r", "w", "durability", "max_bytes", "ttl_max", "evict"]).required(true).multiple(true))]
     Alter {
-        /// Number of the keyspace
+        /// Number of the database
         number: u8,
         #[command(flatten)]
         settings: Settings,
@@ -54,21 +54,21 @@ pub enum KeyspaceCommand {
 /// What can change.
 #[derive(Debug, Args)]
 pub struct Settings {
-    /// Answers that a read waits for; in a strong keyspace always a majority
+    /// Answers that a read waits for; in a strong database always a majority
     #[arg(long)]
     r: Option<u8>,
-    /// Acknowledgements that a write waits for; in a strong keyspace always a majority
+    /// Acknowledgements that a write waits for; in a strong database always a majority
     #[arg(long)]
     w: Option<u8>,
     /// When a replica acknowledges a write. `always`: after its log is synced. `interval`: after the log is written; it is
     /// synced every second. `memory`: after the log is written; it is not synced
     #[arg(long, value_parser = ["always", "interval", "memory"])]
     durability: Option<String>,
-    /// Makes a strong keyspace a cache of this size: bytes, or with K, M, G; 0 for no limit. Above it, keys that have an expiry are
+    /// Makes a strong database a cache of this size: bytes, or with K, M, G; 0 for no limit. Above it, keys that have an expiry are
     /// evicted, as --evict says. With nothing to evict, writes are refused
     #[arg(long, value_parser = bytes_of, value_name = "BYTES")]
     max_bytes: Option<u64>,
-    /// A key that is written to a strong keyspace expires after at most this time, and existing keys without an expiry get one.
+    /// A key that is written to a strong database expires after at most this time, and existing keys without an expiry get one.
     /// Seconds, or a number with s, m, h or d; `never` for no limit
     #[arg(long, value_parser = ttl_ms, value_name = "TIME")]
     ttl_max: Option<u64>,

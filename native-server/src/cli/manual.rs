@@ -71,12 +71,12 @@ fn command_tables() -> String {
     }
     let mut page = String::new();
     for (group, heading) in GROUPS {
-        page += &format!("\n## {heading}\n\n| command | keyspace | what it does |\n| --- | --- | --- |\n");
+        page += &format!("\n## {heading}\n\n| command | database | what it does |\n| --- | --- | --- |\n");
         for command in supported().filter(|command| command.group == *group) {
             let summary = command.summary.unwrap_or_else(|| panic!("{} needs a summary", command.name));
             let summary = escaped(summary).replace("Differs from Redis:", "**Here:**");
-            let keyspace = if needs_strong(command) { "strong" } else { "any" };
-            page += &format!("| {} | {keyspace} | {summary} |\n", name_of(command));
+            let database = if needs_strong(command) { "strong" } else { "any" };
+            page += &format!("| {} | {database} | {summary} |\n", name_of(command));
         }
     }
     page += "\n## Refused commands\n\n| commands | why |\n| --- | --- |\n";

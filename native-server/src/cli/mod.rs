@@ -101,7 +101,7 @@ enum Command {
     /// List, drain, remove or replace members, or set their zones
     #[command(subcommand)]
     Node(node::NodeCommand),
-    /// List, create or alter keyspaces
+    /// List, create or alter databases
     #[command(subcommand)]
     Keyspace(keyspace::KeyspaceCommand),
     /// Print the value of a key; exit status 1 if it does not exist
@@ -199,7 +199,7 @@ fn password(file: &str) -> Result<Password, String> {
 /// Where keys are.
 #[derive(Debug, Clone, Args)]
 struct KeysOptions {
-    /// Number of the keyspace, as in SELECT
+    /// Number of the database, as in SELECT
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     keyspace: u8,
     #[command(flatten)]

@@ -60,13 +60,13 @@ pub struct RedisOptions {
     /// Write nothing, and compare the keys of both sides; exit status 1 if they differ
     #[arg(long)]
     verify: bool,
-    /// With --verify: the source is one of several, such as a shard, so the keyspace may have other keys too
+    /// With --verify: the source is one of several, such as a shard, so the database may have other keys too
     #[arg(long, requires = "verify", conflicts_with_all = ["follow", "overwrite"])]
     subset: bool,
     /// Also copy what changes, until Ctrl-C says that the writers have stopped. Then catch up and compare both sides
     #[arg(long, conflicts_with = "verify")]
     follow: bool,
-    /// Import into a keyspace that has keys. With --follow, those that the source lacks are DELETED
+    /// Import into a database that has keys. With --follow, those that the source lacks are DELETED
     #[arg(long, conflicts_with = "verify")]
     overwrite: bool,
     /// For the address of a Sentinel that watches several masters: the name of one

@@ -39,13 +39,13 @@ impl Profile {
     pub const ALL: &[Profile] = &[
         Profile::of(
             "default",
-            "an available keyspace under crashes, cuts and lost messages",
+            "an available database under crashes, cuts and lost messages",
             Options::drawn,
             AVAILABLE,
         ),
         Profile::of(
             "many-pages",
-            "two keyspaces with many pages of keys, and rolling restarts",
+            "two databases with many pages of keys, and rolling restarts",
             Options::many_pages,
             AVAILABLE,
         ),
@@ -64,7 +64,7 @@ impl Profile {
         Profile::of("leaving", "nodes that leave, are replaced, or get zones", Options::leaving, AVAILABLE),
         Profile::of(
             "strong",
-            "a strong keyspace",
+            "a strong database",
             Options::strong,
             &[Check::Order, Check::Paxos, Check::Ledger],
         ),
@@ -94,7 +94,7 @@ impl Profile {
         },
         Profile::with(
             "slow",
-            "a strong keyspace that has to make progress under lasting faults",
+            "a strong database that has to make progress under lasting faults",
             Hazard::Slow,
         ),
         Profile::with(
@@ -104,7 +104,7 @@ impl Profile {
         ),
         Profile::with(
             "caches",
-            "a keyspace that evicts, fields of hashes that expire, and clients that follow changes",
+            "a database that evicts, fields of hashes that expire, and clients that follow changes",
             Hazard::Caches,
         ),
         Profile {
