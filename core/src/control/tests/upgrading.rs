@@ -137,9 +137,11 @@ fn an_older_node_that_joins_around_the_raise_either_holds_the_gate_or_stays_out(
 fn a_join_that_waits_for_a_move_is_dropped_by_the_raise() {
     let mut world = released(1, 3);
     upgrade(&mut world, 0..2);
-    let usual = core::mem::replace(&mut world.transfer, Micros::from_secs(100_000_000));
     world.start_all(1);
-    world.run(1_000);
+    // A join waits only once the learners of the move have got their votes.
+    world.run_while(5_000, |world| world.view(3).is_none_or(|view| !view.extension.is_learning));
+    let usual = core::mem::replace(&mut world.transfer, Micros::from_secs(100_000_000));
+    world.run(3_000);
     join_released(&mut world);
     world.run(1_000);
     assert_eq!(world.control(0).snapshot().joining, ["n4"]);

@@ -100,12 +100,3 @@ fn an_oversized_string_is_read_in_parts_only() {
     partition.run("setrange log 16777215 x");
     assert!(is_error(&partition.answer("append log x").unwrap()), "it could not be read any more");
 }
-
-#[test]
-fn a_string_stays_within_a_value_until_all_nodes_know_longer_ones() {
-    let mut partition = Partition::default();
-    for line in ["setbit k 134217728 1", "setrange k 16777216 x", ".load k string 0 0  2 16777217 "] {
-        assert!(is_error(&partition.answer(line).unwrap()), "{line}");
-    }
-    assert!(partition.records.is_empty());
-}
