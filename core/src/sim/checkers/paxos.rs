@@ -6,7 +6,7 @@
 //! 1. A ballot proposes one step for each index, and that step sorts after its predecessor.
 //! 2. A proposal has the promises of a majority. If they report steps, it is the one of the highest ballot.
 //! 3. A promise reports what its acceptor accepts under a smaller ballot. So an acceptor neither forgets a
-//!    vote nor votes against its promise.
+//!    vote nor votes against its promise. It may report instead the step that a later ballot has chosen.
 //! 4. Once a majority has accepted a step, no later ballot proposes another one for its index.
 //! 5. No node calls a step decided, applies it or builds on it before a majority has accepted it.
 //!
@@ -173,13 +173,13 @@ impl Journal {
         self.promises.entry(promise.ballot).or_default().push(promise);
         let acceptor = self.acceptors.entry((promise.from, since)).or_default();
         acceptor.promise = Some(promise);
-        acceptor.judge()
+        acceptor.judge(&self.proposals)
     }
 
     fn on_vote(&mut self, (from, since): (MemberId, Epoch), ballot: Ballot, index: u64) -> Verdict {
         let acceptor = self.acceptors.entry((from, since)).or_default();
         acceptor.vote = Some((ballot, index));
-        acceptor.judge()?;
+        acceptor.judge(&self.proposals)?;
         let rivals = self.proposals.entry(index).or_default();
         let proposal = rivals.iter_mut().find(|it| it.ballot == ballot);
         proposal
@@ -260,13 +260,20 @@ impl Promise {
 
 impl Acceptor {
     /// Rule 3. It holds in either order of the two messages, for each waits for the disk by itself.
-    fn judge(&self) -> Verdict {
+    fn judge(&self, proposals: &VecMap<u64, Vec<Proposal>>) -> Verdict {
         let (Some(promise), Some((ballot, index))) = (self.promise, self.vote) else { return Ok(()) };
         if promise.ballot <= ballot || index <= promise.applied_index {
             return Ok(());
         }
+        // An acceptor stores a decided step under the ballot that made it, which may be below that of its vote.
+        let has_won = |step: StepId| {
+            let mut rivals = proposals.get(&index).into_iter().flatten();
+            rivals.any(|it| it.step == step && it.ballot > ballot && it.is_chosen())
+        };
         let is_reported = match index == promise.after + 1 {
-            true => promise.reported.is_some_and(|it| it.step.index == index && it.ballot >= ballot),
+            true => promise
+                .reported
+                .is_some_and(|it| it.step.index == index && (it.ballot >= ballot || has_won(it.step))),
             false => index <= promise.last_index,
         };
         demand(is_reported, || {
@@ -375,6 +382,21 @@ mod tests {
         let journal = &mut with_one_vote();
         promise(journal, 1, 2, None).unwrap();
         assert!(vote(journal, 1, 1).unwrap_err().contains("leaves that out"));
+    }
+
+    #[test]
+    fn an_acceptor_may_replace_its_vote_only_by_a_step_that_a_later_ballot_has_chosen() {
+        for is_chosen in [false, true] {
+            let journal = &mut with_one_vote();
+            promise(journal, 1, 2, None).and(promise(journal, 2, 2, None)).unwrap();
+            propose(journal, 2, step(2)).and(vote(journal, 2, 2)).unwrap();
+            promise(journal, 0, 3, Some(1)).and(promise(journal, 1, 3, None)).unwrap();
+            propose(journal, 3, step(1)).and(vote(journal, 0, 3)).unwrap();
+            if is_chosen {
+                vote(journal, 1, 3).unwrap();
+            }
+            assert_eq!(promise(journal, 2, 4, Some(1)).is_ok(), is_chosen);
+        }
     }
 
     #[test]
