@@ -423,6 +423,7 @@ fn a_page_of_a_scan_can_end_within_a_partition() {
     assert_eq!(keys, (0..20).map(|number| format!("{{one}}{number:02}").into_bytes()).collect::<Vec<_>>());
 }
 
+// Tier: long
 #[test]
 fn texts_of_eval_do_not_stay_in_memory() {
     let cluster = Cluster::start(1, &["--memory", "16M"]);

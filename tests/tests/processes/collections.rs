@@ -6,8 +6,8 @@ use crate::stock_clients::run;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
+use kvorum_tests::{say, short_or_long};
 use std::time::{Duration, Instant};
 
 fn compare_with(redis_server: &str, seeds: &str) {
@@ -24,7 +24,7 @@ fn random_commands_get_the_answers_of_redis_7_0() {
     if !version.contains("v=7.0.") && !version.contains("v=7.4.") {
         return say(format!("SKIPPED: the comparison knows Redis 7.0 and 7.4, and this is {version}"));
     }
-    compare_with("redis-server", "1..8");
+    compare_with("redis-server", short_or_long("1..3", "1..8"));
 }
 
 // Tier: long
@@ -174,6 +174,7 @@ fn large_collections_survive_kills_and_move_to_a_new_member() {
 }
 
 /// Each pop is a step with its elements as the answer, so owners that fall behind get as many bytes again as the list has.
+// Tier: long
 #[test]
 fn a_list_that_has_filled_the_disks_can_be_emptied() {
     let cluster = Cluster::start(3, &["--disk-max", "32M"]);

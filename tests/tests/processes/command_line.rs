@@ -3,7 +3,7 @@
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{Node, binary, complaint, kvorum};
 use kvorum_tests::resp::Reply;
-use kvorum_tests::say;
+use kvorum_tests::{say, short_or_long};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -273,7 +273,7 @@ fn names_that_repeat_are_numbered_if_told_so() {
 #[test]
 fn an_import_that_loses_its_node_says_how_to_resume_and_that_works() {
     let mut cluster = Cluster::start(1, &[]);
-    let count = 300_000;
+    let count = short_or_long(100_000, 300_000);
     let lines: String = (0..count).map(|index| format!("{{\"id\":{index}}}\n")).collect();
     let path = file(cluster.root(), "many.jsonl", &lines);
     let path = path.to_str().unwrap();

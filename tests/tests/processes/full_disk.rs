@@ -509,7 +509,7 @@ fn a_pop_that_two_small_disks_cannot_store_is_refused_and_blocks_nothing() {
     }
     cluster.wait_whole();
     let mut client = client_of(&cluster[0], "1");
-    for key in ["a", "b", "c", "d", "e", "f"] {
+    for &key in short_or_long(&["a", "f"][..], &["a", "b", "c", "d", "e", "f"]) {
         for index in 0..COUNT {
             until(PATIENCE, "there is room for an element", || {
                 if client.ask(&["LLEN", key]).unwrap().integer() == Some(index as i64) {

@@ -5,6 +5,7 @@ use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::{Node, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
+use kvorum_tests::short_or_long;
 use kvorum_tests::wait::{until, until_true};
 use rustix::process::Signal;
 use std::net::SocketAddr;
@@ -65,7 +66,8 @@ pub fn restored(cluster: &Cluster, name: &str, url: &str) -> Cluster {
 #[test]
 fn keys_of_one_slot_change_in_one_step_through_any_node() {
     // On a busy machine the endless script would not get the default CPU time before its request times out.
-    let cluster = Cluster::start(4, &["--transaction-time", "300"]);
+    let flags = ["--transaction-time", "300", "--partitions", short_or_long("64", "1024")];
+    let cluster = Cluster::start(4, &flags);
     for node in &cluster.nodes {
         let (mut one, mut other) = (client(node, "1"), client(&cluster[0], "1"));
         converse(

@@ -4,8 +4,8 @@ use crate::journals::{client, converse, select};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{Node, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
+use kvorum_tests::{say, short_or_long};
 use std::time::{Duration, Instant};
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -203,7 +203,8 @@ fn a_large_range_is_removed_or_its_refusal_names_one_that_fits() {
 #[test]
 fn a_crash_or_a_backup_in_the_middle_of_a_large_step_finds_all_of_it_or_nothing() {
     let mut cluster = Cluster::start(1, &["--transaction-time", "60000"]);
-    let script = "for i = 1, 200000 do redis.call('hset', KEYS[1], i, ARGV[1]) end";
+    let field_count = short_or_long(40_000, 200_000);
+    let script = &format!("for i = 1, {field_count} do redis.call('hset', KEYS[1], i, ARGV[1]) end");
     let count =
         "local all, n = redis.call('hvals', KEYS[1]), 0 for _, it in ipairs(all) do n = n + it end return n";
     let data = cluster[0].data.display().to_string();
@@ -225,7 +226,7 @@ fn a_crash_or_a_backup_in_the_middle_of_a_large_step_finds_all_of_it_or_nothing(
         cluster[0].spawn(&[]);
         cluster[0].wait_ready();
         let sum = patient_client(&cluster[0]).ask(&["EVAL", count, "1", "h"]).unwrap();
-        assert_eq!(sum, Reply::Integer(200_000 * round));
+        assert_eq!(sum, Reply::Integer(field_count * round));
     }
 }
 

@@ -3,8 +3,8 @@
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
+use kvorum_tests::{say, short_or_long};
 use rustix::process::Signal;
 use std::net::Shutdown;
 use std::time::{Duration, Instant};
@@ -76,12 +76,13 @@ fn what_a_client_left_behind_replaces_nothing_newer_on_a_quiet_machine() {
         format!("MSET{pairs} k old"),
         format!("DEL{keys} k"),
     ];
+    // Somebody may write at once, before the node has noticed that the client is gone.
+    let pauses = [20, 0, 1, 0].map(Duration::from_millis)[..short_or_long(2, 4)].to_vec();
     for nodes in [1, 3] {
         let cluster = Cluster::start(nodes, &[]);
         cluster[0].client().set_keys(60_000, "v").unwrap();
         let mut judged = 0;
-        // Somebody may write at once, before the node has noticed that the client is gone.
-        for pause in [20, 0, 1, 0].map(Duration::from_millis) {
+        for &pause in &pauses {
             for behind in &commands {
                 let (value, longest_wait) = leave_behind(&cluster[0], behind, pause);
                 if longest_wait < HELD_UP {
@@ -95,7 +96,7 @@ fn what_a_client_left_behind_replaces_nothing_newer_on_a_quiet_machine() {
                 }
             }
         }
-        say(format!("{nodes} node(s): {judged} of 24 trials judged"));
+        say(format!("{nodes} node(s): {judged} of {} trials judged", pauses.len() * commands.len()));
         assert!(judged > 0, "the node was held up in every trial");
     }
 }
