@@ -2,7 +2,7 @@
 
 use crate::network::far::{Ends, FAR, FarHost};
 use crate::node::{Node, PATIENCE, binary, complaint, kvorum};
-use crate::wait::until;
+use crate::wait::until_sparing;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::ops::{Index, IndexMut};
@@ -190,7 +190,7 @@ impl Cluster {
     }
     /// Waits until all owners of each partition have the same root and no hint is left.
     pub fn wait_agreed(&self, deadline: Duration) -> Duration {
-        until(deadline, "all owners agree", || {
+        until_sparing(deadline, "all owners agree", || {
             let status = self.status()?;
             status.agreement()?;
             if status.hints > 0 { Err(format!("{} hints wait", status.hints)) } else { Ok(()) }
@@ -206,7 +206,7 @@ pub fn wait_whole(nodes: &mut [Node], patience: Duration) -> Duration {
         node.wait_ready();
     }
     for node in nodes.iter() {
-        until(patience, &format!("{} sees the whole cluster", node.name), || {
+        until_sparing(patience, &format!("{} sees the whole cluster", node.name), || {
             let status = Status::of(&node.url())?;
             let up = status.nodes.iter().filter(|n| n.state == "up" && !n.refilling).count();
             if up != nodes.len() || status.nodes.len() != up || status.moving > 0 {

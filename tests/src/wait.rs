@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 /// Pause between two questions.
 const PAUSE: Duration = Duration::from_millis(20);
+/// The longest pause of [`until_sparing`].
+const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// Asks until there is an answer, and says how long that took. Panics with `what` and the last complaint at the
 /// deadline.
@@ -22,6 +24,19 @@ pub fn until<T>(deadline: Duration, what: &str, mut ask: impl FnMut() -> Result<
             Err(_) => std::thread::sleep(PAUSE),
         }
     }
+}
+
+/// [`until`] for a lasting state and a costly question, such as the status of a cluster. The pauses grow with the wait, so
+/// that the questions leave the cores to the nodes.
+pub fn until_sparing<T>(
+    deadline: Duration,
+    what: &str,
+    mut ask: impl FnMut() -> Result<T, String>,
+) -> (T, Duration) {
+    let began = Instant::now();
+    until(deadline, what, || {
+        ask().inspect_err(|_| std::thread::sleep((began.elapsed() / 2).clamp(5 * PAUSE, PAUSE_MAX)))
+    })
 }
 
 /// Prints a wait that took over half of its deadline: it may fail on a slower machine. Short deadlines are left out, for

@@ -4,7 +4,7 @@ use kvorum_tests::http::{self, WebSocket};
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
-use kvorum_tests::wait::{until, until_true};
+use kvorum_tests::wait::{until, until_sparing, until_true};
 use rustix::process::Signal;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -201,7 +201,7 @@ fn stock_clients_speak_tls_and_strangers_hear_why_not() {
         let told = kvorum(&["status", "--admin", &admin, "--certs", &ours, "--password-file", &file]);
         String::from_utf8_lossy(&told.stdout).into_owned() + &complaint(&told)
     };
-    until(PATIENCE, "three nodes are up", || {
+    until_sparing(PATIENCE, "three nodes are up", || {
         let said = status(&nodes);
         let count = said.lines().filter(|line| line.starts_with('n') && line.contains(" up ")).count();
         if count == 3 { Ok(()) } else { Err(said) }

@@ -5,7 +5,7 @@ use kvorum_tests::load::{Load, Plan};
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
-use kvorum_tests::wait::until;
+use kvorum_tests::wait::{until, until_sparing};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -31,7 +31,7 @@ fn slots(client: &mut Client) -> (BTreeMap<i64, i64>, BTreeMap<i64, i64>) {
 }
 
 fn wait_moved(cluster: &Cluster, members: usize) -> Duration {
-    until(MOVED_WITHIN, "all partitions are where they belong", || {
+    until_sparing(MOVED_WITHIN, "all partitions are where they belong", || {
         let status = cluster.status()?;
         let primaries: Vec<usize> = status.nodes.iter().map(|node| node.primaries).collect();
         let (fewest, most) = (primaries.iter().min(), primaries.iter().max());
