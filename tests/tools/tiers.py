@@ -1,9 +1,13 @@
-"""Reads the tier of an integration test from the marks in its source. CONTRIBUTING.md says what belongs in each tier."""
+"""Reads the tier of an integration test from the marks in its source. CONTRIBUTING.md says what belongs in each tier.
+
+usage: python3 tiers.py SUITE::NAME…      Prints the tier of each of these tests, and builds nothing.
+"""
 
 from __future__ import annotations
 
 import functools
 import re
+import sys
 from pathlib import Path
 
 UNMARKED = "ci"
@@ -29,3 +33,18 @@ def tier_of(root: Path, name: str) -> str:
         folder /= module
     marks = [marks_in(files[-1])[1].get(function), *(marks_in(file)[0] for file in reversed(files))]
     return next((mark for mark in marks if mark), UNMARKED)
+
+
+def root_of(suite: str) -> Path:
+    """Finds the root file of a suite without cargo. That of `compat-rust` is compat/rust/main.rs."""
+    tests = Path(__file__).resolve().parents[1]
+    for file in (f"tests/{suite}.rs", f"tests/{suite}/main.rs", f"{suite.replace('-', '/')}/main.rs"):
+        if (tests / file).is_file():
+            return tests / file
+    raise SystemExit(f"there is no suite `{suite}`")
+
+
+if __name__ == "__main__":
+    for label in sys.argv[1:]:
+        suite, _, name = label.partition("::")
+        print(tier_of(root_of(suite), name))
