@@ -22,17 +22,18 @@ fn a_burst_in_a_single_keyspace_is_answered_in_time() {
     assert_eq!(run_count, 30, "too few seeds have the scene");
 }
 
-/// These are the rolling restarts of the profile `large` in a single keyspace, at 1 Mbit/s instead of 6. In few of
+/// These are the rolling restarts of the profile `large` in a single keyspace, at 1 Mbit/s instead of 2. In few of
 /// them a request meets a full link, so the test takes many.
 // Tier: long
 #[test]
 fn a_node_that_catches_up_on_a_slow_link_holds_up_no_request() {
     let large = Profile::named("large").expect("a profile keeps its name");
-    let [single, usual, slow] =
-        [Strain::Single, Strain::Narrow(750), Strain::Narrow(125)].map(Action::Strain);
+    // Only a rolling restart makes the links wide again.
+    let [single, wide, usual, slow] =
+        [Strain::Single, Strain::Narrow(0), Strain::Narrow(240), Strain::Narrow(125)].map(Action::Strain);
     let has = |script: &Script, action: &Action| script.lines.iter().any(|line| line.action == *action);
     let scenes = (0..2_000).map(|seed| large.draw(seed));
-    let restarts = scenes.filter(|(_, script)| has(script, &single) && has(script, &usual));
+    let restarts = scenes.filter(|(_, script)| [&single, &wide, &usual].iter().all(|it| has(script, it)));
     let mut run_count = 0;
     for (options, mut script) in restarts.take(40) {
         for line in script.lines.iter_mut().filter(|line| line.action == usual) {

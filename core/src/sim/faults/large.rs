@@ -17,8 +17,6 @@ use alloc::vec::Vec;
 const FILL_COUNT: u32 = 400;
 /// The bytes that a narrow link passes in a millisecond. A copy takes over three seconds.
 const NARROW_RATE: u32 = 240;
-/// 6 Mbit/s. The smallest pages are made for that: on such a link, owners serve while one of them catches up.
-const SERVING_RATE: u32 = 750;
 /// How long a request may take.
 const PATIENCE_MS: u32 = 1_500;
 
@@ -154,8 +152,7 @@ impl Draft {
                     // Writes that wait for the failover would become one step, which fills the link for long.
                     self.wait(1_000, 1_000);
                     self.fill(FILL_COUNT);
-                    self.strain(Strain::Narrow(SERVING_RATE));
-                    self.act(Action::Start(node));
+                    self.start(node);
                     self.strain(Strain::Await(Some(node)));
                 }
             }
