@@ -158,10 +158,9 @@ fn read_in_all_ways(client: &mut Client, count: usize) {
     claim_all(client, "g bob", count);
 }
 
-/// On an overloaded machine one read takes over half of the minute that the test's client waits for a reply.
 // Tier: long
 #[test]
-fn a_group_gets_through_a_million_entries_on_a_quiet_machine() {
+fn a_group_gets_through_a_million_entries() {
     let cluster = Cluster::start(3, &["--partitions", "64", "--mode", "redis"]);
     let client = &mut cluster[1].client();
     fill(client, "s", "g", 1_000_000, 20);
