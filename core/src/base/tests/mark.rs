@@ -10,6 +10,12 @@ pub enum Mark {
     JobOvertaken,
     /// An owner has reset its state for a new view, and still knows that another one is at work as proposer.
     ViewMeetsProposer,
+    /// An owner keeps a leader that it hears, although gossip reports that leader down.
+    HeardLeaderReportedDown,
+    /// The acknowledgements of a flight that has filled its link have come in half the time of its chunks.
+    AcksInBunch,
+    /// The simulator demands a live feed, after a partition has lacked its majority for long beyond healing.
+    FeedDueAfterLongMove,
 }
 
 std::thread_local! {

@@ -61,6 +61,9 @@ struct Transfer {
     /// The offsets of the last flight, and when its first chunk has arrived, by the peer's clock.
     flight: Range<usize>,
     first_arrival: Option<Micros>,
+    /// When the acknowledgement of that chunk has come, by this node's clock.
+    #[cfg(test)]
+    first_ack_at: Micros,
     /// A heartbeat without an answer, and how many bytes were sent before it.
     heartbeat: Option<(OpId, usize)>,
 }
@@ -168,8 +171,18 @@ impl Outgoing {
         let Some(transfer) = self.transfer.as_mut().filter(|it| it.name == name) else { return false };
         (transfer.acked, transfer.sent) = (through, transfer.sent.max(through));
         if through > transfer.flight.start && !transfer.flight.is_empty() {
+            #[cfg(test)]
+            if transfer.first_arrival.is_none() {
+                transfer.first_ack_at = now;
+            }
             let first_arrival = *transfer.first_arrival.get_or_insert(at);
             if through >= transfer.flight.end {
+                #[cfg(test)]
+                {
+                    let (acks, arrivals) = (now.since(transfer.first_ack_at).0, at.since(first_arrival).0);
+                    let is_narrow = 2 * arrivals > crate::data::timing::FLIGHT_TIME.0;
+                    crate::base::tests::Mark::AcksInBunch.hit_if(is_narrow && 2 * acks < arrivals);
+                }
                 let bytes = core::mem::take(&mut transfer.flight).len();
                 self.window.on_flight(now, bytes, at.since(first_arrival));
             }

@@ -58,15 +58,31 @@ fn change_limits(options: &Options, script: &mut Script) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::run;
+    use crate::base::tests::Mark;
+    use crate::ring::Mode;
+    use crate::sim::{Checker, calm_script, run};
+    use alloc::{format, vec::Vec};
 
-    /// One of two owners is removed, and the moves wait for a slow copy. Clients go on until the feed is due.
+    /// One of two owners is removed, and its 2.4 MB are copied over links of so many bytes a millisecond.
+    /// Clients go on until the feed is due. Returns the checkers that object.
+    fn replace_lost_owner(rate: u32) -> Vec<Checker> {
+        let options = Options { mode: Mode::Strong, n: 2, ..Options::calm(1, 3) };
+        let text = format!(
+            "at 0s single\nat 0s listen\n{}at 3s fill 1200\nat 7s load 1\n\
+             at 8s remove n1\nat 8s heal\nat 8s narrow {rate}\nat 38s load 0\nat 38s narrow 0",
+            calm_script(&options)
+        );
+        run(options, Script::parse(&text).unwrap()).violations.iter().map(|it| it.checker).collect()
+    }
+
     #[test]
     fn the_feed_is_live_again_once_a_lost_owner_is_replaced() {
-        let options = options(899_465_000_118);
-        let mut script = script(&options);
-        let end = script.lines.last_mut().expect("the script ends the load");
-        end.at = end.at + Micros::from_secs(20);
-        assert_eq!(run(options, script).violations, []);
+        let is_met = Mark::FeedDueAfterLongMove.is_hit_by(|| assert_eq!(replace_lost_owner(240), []));
+        assert!(is_met, "the move was too short, or the run has ended before the feed was due");
+    }
+
+    #[test]
+    fn a_move_that_takes_too_long_does_not_excuse_the_feed() {
+        assert_eq!(replace_lost_owner(60), [Checker::C12]);
     }
 }

@@ -262,13 +262,18 @@ mod tests {
 
     /// Runs the seeds of one scene until two of them have met a case. All of them must be clean.
     fn assert_clean_in(case: Mark, first_seed: u64) {
-        let meets_case = |seed: &u64| {
-            let options = options(*seed);
-            let script = script(&options);
-            case.is_hit_by(|| assert_eq!(run(options, script).violations, [], "seed {seed}"))
-        };
-        let seeds = (0..100).map(|index| first_seed + index * SCENE_COUNT);
-        assert_eq!(seeds.filter(meets_case).take(2).count(), 2, "too few seeds meet {case:?}");
+        assert_clean_among(case, first_seed, |_| true);
+    }
+
+    /// The same, but it runs only the scripts that are likely to meet the case.
+    fn assert_clean_among(case: Mark, first_seed: u64, is_likely: fn(&Script) -> bool) {
+        let runs =
+            (0..2_000).map(|index| options(first_seed + index * SCENE_COUNT)).map(|it| (script(&it), it));
+        let met = runs.filter(|(script, _)| is_likely(script)).take(100).filter(|(script, options)| {
+            let violations = || run(options.clone(), script.clone()).violations;
+            case.is_hit_by(|| assert_eq!(violations(), [], "seed {}", options.seed))
+        });
+        assert_eq!(met.take(2).count(), 2, "too few seeds meet {case:?}");
     }
 
     /// The first owner does not hear the second, which takes over. It fetches that one's steps from the third while its job runs.
@@ -287,17 +292,16 @@ mod tests {
     /// leaders for that, the promises and repeated steps would double the time that the burst needs.
     #[test]
     fn a_leader_that_is_heard_is_not_displaced_when_it_is_reported_down() {
-        let options = options(899_455_000_127);
-        let script = script(&options);
-        assert_eq!(run(options, script).violations, []);
+        assert_clean_among(Mark::HeardLeaderReportedDown, 899_455_000_127, |script| {
+            script.has(|action| matches!(action, Action::Strain(Strain::Narrow(..=71))))
+                && !script.has(|action| *action == Action::Strain(Strain::Single))
+        });
     }
 
     /// Two nodes send to the leader, so the acknowledgements of its own chunks wait in a queue and come together.
     #[test]
     fn acknowledgements_that_come_in_a_bunch_do_not_make_a_narrow_link_look_wide() {
-        let options = options(899_460_000_127);
-        let script = script(&options);
-        assert_eq!(run(options, script).violations, []);
+        assert_clean_in(Mark::AcksInBunch, 899_460_000_127);
     }
 
     /// Requests that succeed only after healing must not count.

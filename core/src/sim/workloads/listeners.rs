@@ -2,6 +2,7 @@
 //!
 //! `checkers/notified.rs` judges what they are told. Some time after healing, the feed of each member has to be live (C12).
 //! A partition that has lost one of two owners has no majority until it has moved, so that time counts from then.
+//! The move has a time limit of its own.
 
 use super::Workload;
 use super::context::Context;
@@ -22,6 +23,8 @@ const ACT_EVERY: Micros = Micros::from_millis(40);
 const TAG_COUNT: usize = 3;
 /// A feed that has stalled before healing takes 6 seconds to break, and then begins again.
 const LIVE_AFTER: Micros = Micros::from_secs(8);
+/// How long after healing a partition with two copies may lack a majority. Copies in the smallest pages take 16 seconds.
+const MOVED_AFTER: Micros = Micros::from_secs(20);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Listeners {
@@ -104,10 +107,15 @@ impl Workload for Listeners {
         let write = self.writes.begin(cx.cluster.now);
         let (at, life) = (host.index, host.life);
         cx.submit(at, write as u32, KeyspaceId(0), transaction(write));
-        if cx.cluster.best_view().is_some_and(|(_, view)| lacks_owners(view)) {
+        let healed_at = cx.cluster.healed_at;
+        let may_lack_owners = cx.cluster.options.n == 2 && healed_at.is_none_or(|at| now <= at + MOVED_AFTER);
+        if may_lack_owners && cx.cluster.best_view().is_some_and(|(_, view)| lacks_owners(view)) {
             self.lacked_owners_at = now;
         }
-        let is_due = cx.cluster.healed_at.is_some_and(|at| at.max(self.lacked_owners_at) + LIVE_AFTER <= now);
+        let is_due = healed_at.is_some_and(|at| at.max(self.lacked_owners_at) + LIVE_AFTER <= now);
+        #[cfg(test)]
+        crate::base::tests::Mark::FeedDueAfterLongMove
+            .hit_if(is_due && healed_at.is_some_and(|at| at + LIVE_AFTER < self.lacked_owners_at));
         let judged = match &self.all[usize::from(at.0)].connect(life).notified {
             Some(_) if cx.cluster.is_loss_allowed => Ok(()),
             Some(notified) => notified.judge(&self.writes, cx.cluster.now),

@@ -48,6 +48,10 @@ impl Leadership {
             age if age < transfer_time(open) => !cx.view().unreachable.contains(&leader),
             age => age < cx.transport.patience(leader, id.partition) && is_there,
         };
+        #[cfg(test)]
+        crate::base::tests::Mark::HeardLeaderReportedDown.hit_if(
+            is_working && cx.now().mono.since(at) >= transfer_time(open) && !cx.view().is_usable(leader),
+        );
         (is_working && !cx.has_bug(Bug::WorkingProposerDisplaced)).then_some(leader)
     }
 
