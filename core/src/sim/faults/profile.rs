@@ -240,10 +240,13 @@ mod tests {
 
     #[test]
     fn a_quarter_of_the_runs_are_on_the_ring() {
-        let runs = Profile::ALL.iter().flat_map(|profile| (0..400).map(|seed| profile.draw(seed)));
+        // The seed alone decides on the placement, so each profile gets other seeds.
+        let runs = (0..)
+            .zip(Profile::ALL)
+            .flat_map(|(index, profile)| (0..50).map(move |seed| profile.draw(50 * index + seed)));
         let on_ring: alloc::vec::Vec<Options> =
             runs.filter(|(_, script)| script.placement().token_count() > 0).map(|run| run.0).collect();
-        let percent = on_ring.len() / (4 * Profile::ALL.len());
+        let percent = 2 * on_ring.len() / Profile::ALL.len();
         assert!((22..30).contains(&percent), "{percent}%");
         assert!(on_ring.iter().any(|it| it.joiners > 0 && it.leavers > 0 && it.zones));
     }
