@@ -1,6 +1,11 @@
-//! Simulated scenes that are on the list of known faults, which takes only integration tests.
+//! Simulated scenes that are or were on the list of known faults, which takes only integration tests.
 
-use kvorum_core::sim::{Action, Profile, Script, Strain, run};
+use bytes::Bytes;
+use kvorum_core::base::{Micros, Random};
+use kvorum_core::ring::Mode;
+use kvorum_core::sim::{
+    Action, CallEnd, NodeIndex, Options, Profile, Script, Strain, World, calm_script, run,
+};
 
 fn is_single_burst(script: &Script) -> bool {
     let actions = || script.lines.iter().map(|line| &line.action);
@@ -44,4 +49,115 @@ fn a_node_that_catches_up_on_a_slow_link_holds_up_no_request() {
         run_count += 1;
     }
     assert_eq!(run_count, 40, "too few seeds have the scene");
+}
+
+/// A calm cluster with a strong keyspace, and a user who acts in it. All times are virtual.
+struct Scene {
+    world: World,
+    random: Random,
+}
+
+impl Scene {
+    /// `founding` has the lines of the script that come before the first start.
+    fn new(options: Options, founding: &str) -> Scene {
+        let options = Options { mode: Mode::Strong, ..options };
+        let script =
+            Script::parse(&format!("{founding}\n{}", calm_script(&options))).expect("it is a script");
+        let mut scene = Scene { random: Random::new(options.seed), world: World::new(options, script) };
+        scene.wait(5_000);
+        scene
+    }
+
+    fn act(&mut self, action: Action) {
+        self.world.submit(action).expect("the script has room");
+        self.wait(1);
+    }
+
+    fn wait(&mut self, ms: u64) {
+        self.world.run_until(self.world.now() + Micros::from_millis(ms));
+        assert_eq!(self.world.violations(), []);
+    }
+
+    /// Bytes that do not compress.
+    fn noise(&mut self, bytes: usize) -> Vec<u8> {
+        (0..bytes / 8).flat_map(|_| self.random.next_u64().to_le_bytes()).collect()
+    }
+
+    /// Sends a command on a new connection, and returns its answer.
+    fn ask(&mut self, node: NodeIndex, words: &[&[u8]]) -> String {
+        let (connection, words) = (self.world.connect(), words.iter().copied().map(Bytes::copy_from_slice));
+        self.world.submit_call(node, connection, words.collect()).expect("the script has room");
+        let deadline = self.world.now() + Micros::from_secs(600);
+        loop {
+            match self.world.take_ended_call() {
+                Some((_, CallEnd::Answered(answer))) => return String::from_utf8_lossy(&answer).into(),
+                Some((_, end)) => panic!("{end:?}"),
+                None => assert!(self.world.step(deadline), "a command has got no answer"),
+            }
+        }
+    }
+
+    /// Writes so many values of that size under one hash tag.
+    fn fill(&mut self, node: NodeIndex, tag: &str, count: u64, bytes: usize) {
+        for number in 0..count {
+            let (key, value) = (format!("{{{tag}}}{number}"), self.noise(bytes));
+            let answers = (0..10).map(|_| self.ask(node, &[b"set", key.as_bytes(), &value]));
+            assert!(answers.into_iter().any(|answer| answer == "+OK\r\n"), "{key} cannot be written");
+        }
+    }
+
+    fn owners_of(&self, key: &str) -> Vec<NodeIndex> {
+        let walk = self.world.key_picture(key.as_bytes()).expect("the cluster has formed").walk;
+        walk.iter().filter(|step| step.role == "owner").map(|step| NodeIndex(step.node as u8)).collect()
+    }
+}
+
+/// The dead node has owned a large partition and an empty one. The large copy takes over 20 seconds.
+#[test]
+fn an_empty_partition_of_a_removed_owner_does_not_wait_for_the_copy_of_another() {
+    let mut scene = Scene::new(Options { n: 2, ..Options::calm(1, 4) }, "");
+    let [alive, dead] = scene.owners_of("large")[..] else { panic!("a key has two owners") };
+    let is_beside = |key: &String| {
+        let owners = scene.owners_of(key);
+        owners.contains(&dead) && !owners.contains(&alive)
+    };
+    let small = (0..1_000).map(|number| format!("small{number}")).find(is_beside).expect("owners are mixed");
+    scene.fill(alive, "large", 1_200, 2_000);
+    scene.act(Action::Strain(Strain::Narrow(120)));
+    scene.act(Action::Remove(dead));
+    scene.wait(10_000);
+    let answer = scene.ask(alive, &[b"set", small.as_bytes(), b"v"]);
+    assert_eq!(answer, "+OK\r\n", "an empty partition has waited for the copy of another");
+}
+
+/// Two owners miss many steps, one after the other, and then have no room for them. With room, the pops take under a second.
+#[test]
+fn two_owners_without_room_do_not_slow_their_partition_down() {
+    const POP_COUNT: usize = 500;
+    let mut scene = Scene::new(Options { memtable_bytes: 32 << 10, ..Options::calm(1, 3) }, "at 0s single");
+    let [first, second, third] = scene.owners_of("jobs")[..] else { panic!("a key has three owners") };
+    for _ in 0..POP_COUNT {
+        let element = scene.noise(700);
+        assert!(scene.ask(first, &[b"rpush", b"jobs", &element]).starts_with(':'));
+    }
+    scene.act(Action::Kill(second));
+    scene.fill(first, "large", 400, 50_000);
+    // On narrow links the second owner still fetches while it votes in place of the third.
+    scene.act(Action::Strain(Strain::Narrow(1_000)));
+    scene.act(Action::Start(second));
+    scene.wait(500);
+    scene.act(Action::Kill(third));
+    scene.fill(first, "more", 30, 50_000);
+    scene.act(Action::Start(third));
+    for node in [second, third] {
+        scene.act(Action::Strain(Strain::Small(node)));
+    }
+    scene.act(Action::Strain(Strain::Narrow(0)));
+    scene.wait(15_000);
+    let deadline = scene.world.now() + Micros::from_secs(15);
+    for number in 0..POP_COUNT {
+        let answer = scene.ask(first, &[b"lpop", b"jobs"]);
+        let is_done = answer.starts_with('$') && scene.world.now() < deadline;
+        assert!(is_done, "owners without room have slowed their partition down: pop {number}: {answer:.100}");
+    }
 }

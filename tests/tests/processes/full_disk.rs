@@ -5,7 +5,7 @@ use kvorum_tests::folders::{data_of, unpack};
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::wait::{until, until_true, while_progressing};
+use kvorum_tests::wait::{until, until_sparing, until_true, while_progressing};
 use kvorum_tests::{say, short_or_long};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -531,4 +531,30 @@ fn a_pop_that_two_small_disks_cannot_store_is_refused_and_blocks_nothing() {
         assert_eq!(client.ask(&["LPOP", key]).unwrap(), Reply::Bulk(noise(0, 256 << 10)));
         assert_eq!(delete(&mut client, &["DEL", key]).integer(), Some(1));
     }
+}
+
+// Tier: long
+#[test]
+fn an_owner_that_has_no_room_for_a_value_is_named_in_a_problem() {
+    let mut cluster = Cluster::empty();
+    for (index, disk_max) in ["1G", "1G", "12M"].into_iter().enumerate() {
+        cluster.add(&["--partitions", "64", "--disk-max", disk_max]);
+        start_new(&mut cluster, index);
+    }
+    cluster.wait_whole();
+    assert_eq!(cluster[0].client().ask_bytes(&[b"SET", b"k", &noise(0, 14 << 20)]).unwrap(), Reply::ok());
+    until_sparing(PATIENCE, "the third owner has the value, or a problem says that it lacks room", || {
+        let status = http::get(cluster[0].admin, "/status").map_err(|error| error.to_string())?.text();
+        let status: serde_json::Value = serde_json::from_str(&status).map_err(|error| error.to_string())?;
+        let problems = status["problems"].as_array().unwrap();
+        // A busy machine causes other problems, such as a node that is down for a moment.
+        let is_about_room = |text: &str| ["room", "space", "full"].iter().any(|word| text.contains(word));
+        let is_named =
+            problems.iter().map(|it| it.to_string()).any(|it| it.contains("n3") && is_about_room(&it));
+        if is_named || cluster[2].metric("kvorum_keys") == 1.0 {
+            Ok(())
+        } else {
+            Err(format!("{problems:?}"))
+        }
+    });
 }

@@ -122,10 +122,10 @@ fn leave_behind(node: &Node, behind: &str, pause: Duration) -> (Reply, Duration)
     (ask(&["GET", "k"]), longest_wait)
 }
 
-/// This is wrong, and `docs/concepts/known-issues.md` says so: the newer write should stay. Writes that waited through the same pause
-/// may replace each other, and the core does not know that the client of a write that begins late has gone.
+/// Writes that waited through the same pause may replace each other, and the core does not know that the client of a
+/// write that begins late has gone.
 #[test]
-fn a_write_left_behind_replaces_a_newer_one_that_waited_through_the_same_pause() {
+fn a_write_left_behind_replaces_no_newer_one_that_waited_through_the_same_pause() {
     let cluster = Cluster::start(1, &[]);
     let [mut client, mut gone] = [(); 2].map(|()| cluster[0].client());
     for client in [&mut client, &mut gone] {
@@ -139,7 +139,8 @@ fn a_write_left_behind_replaces_a_newer_one_that_waited_through_the_same_pause()
     cluster[0].signal(Signal::CONT);
     assert_eq!(client.receive().unwrap(), Reply::ok());
     until_true(PATIENCE, "it is done", || cluster[0].metric("kvorum_connections") <= 1.0);
-    assert_eq!(client.ask(&["GET", "k"]).unwrap(), Reply::bulk("old"));
+    let value = client.ask(&["GET", "k"]).unwrap();
+    assert_eq!(value, Reply::bulk("new"), "the write of a closed connection has replaced a newer one");
 }
 
 #[test]

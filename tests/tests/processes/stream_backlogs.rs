@@ -1,11 +1,14 @@
 //! Readers get through backlogs that exceed the limits of one transaction: its answer, its step and its time.
 
+use crate::full_disk::noise;
 use crate::journals::{client, converse};
+use crate::slow_syncs::SlowSyncs;
 use crate::transactions::pipeline;
 use crate::users::{ask, play};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::short_or_long;
+use std::time::Duration;
 
 const MIB: usize = 1 << 20;
 
@@ -199,4 +202,28 @@ fn a_consumer_that_is_too_large_for_a_step_goes_in_the_way_that_the_refusal_name
     let ids: Vec<_> = (1..=17_000 - count_max).map(|id| id.to_string()).collect();
     play(client, &format!("XACK s {group} {}", ids.join(" ")));
     converse(client, &format!("{remove} => {count_max}"));
+}
+
+/// With this `--transaction-time` a request waits for 30 seconds at most. The syncs of the read alone take longer.
+// Tier: long
+#[test]
+fn a_large_read_of_a_group_is_answered_on_slow_disks() {
+    let cluster = Cluster::empty();
+    let disk = SlowSyncs::build(cluster.root());
+    let cluster = cluster.start_with(3, &["--partitions", "64", "--transaction-time", "5000"], |node| {
+        node.variables.extend(disk.variables());
+        node.variables.push(("SLOW_SYNCS_MS", "3000".into()));
+    });
+    let (client, count) = (&mut client(&cluster[0], "1"), 60);
+    for index in 0..count {
+        let added = client.ask_bytes(&[b"XADD", b"s", b"*", b"f", &noise(index, MIB)]).unwrap();
+        assert_eq!(added.error(), "");
+    }
+    play(client, "XGROUP CREATE s g 0");
+    disk.switch_on();
+    client.stream().set_read_timeout(Some(Duration::from_secs(35))).unwrap();
+    let answer = client.ask(&["XREADGROUP", "GROUP", "g", "ann", "STREAMS", "s", ">"]);
+    let failure = answer.as_ref().map_or_else(|error| error.to_string(), |reply| reply.error().into());
+    assert_eq!(failure, "", "a large read of a group has outlasted its request");
+    assert!(counts_of(&answer.unwrap())[0] > 0);
 }
