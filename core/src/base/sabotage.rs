@@ -120,7 +120,7 @@ bugs! {
     PromiseBroken = "promise-broken",
     /// While a partition moves, a majority of its old owners decides about strong keys.
     MoveDecidedByOldOwners = "move-decided-by-old-owners",
-    /// A new owner votes without having taken over what was accepted before.
+    /// A new owner votes without having taken over what was accepted before, and without having been a learner.
     VotesNotInherited = "votes-not-inherited",
     /// A read of a strong key believes one owner.
     ReadBelievesOneOwner = "read-believes-one-owner",

@@ -94,7 +94,9 @@ pub(super) fn decide(
     // A member that this decision changes may have lost what it had caught up with.
     let is_promoted = can_promote(topology, requests) && next.members == topology.members;
     let goes_on = requests.extension.is_learning && has_learners && !is_promoted;
-    let may_learn = !requests.sabotage.is(Bug::JoinerVotesAtOnce);
+    // A learner has nearly always got the steps that it would inherit, which would hide the second bug.
+    let may_learn =
+        !requests.sabotage.is(Bug::JoinerVotesAtOnce) && !requests.sabotage.is(Bug::VotesNotInherited);
     extension.is_learning = goes_on || (has_new_ones && may_learn);
     if extension.is_learning != requests.extension.is_learning {
         for state in next.partitions.iter_mut().filter(|state| !state.next.is_empty()) {
