@@ -102,7 +102,7 @@ pub fn is_address(source: &Path) -> bool {
 
 /// Says how to import the files of a Redis. Returns `false` if the path leads to none.
 pub fn explain_files(path: &Path, options: &RedisOptions, at: &KeysOptions) -> Result<bool, String> {
-    let files = files::Files::find(path)?;
+    let files = files::Files::find(path).inspect_err(|_| recipe::print_failure())?;
     Ok(files.inspect(|files| recipe::print(files, options, at)).is_some())
 }
 

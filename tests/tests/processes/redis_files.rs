@@ -188,11 +188,51 @@ fn shards_come_in_one_by_one_and_are_verified_together() {
 }
 
 #[test]
+fn files_are_found_by_their_content_and_what_is_left_out_is_named() {
+    let cluster = Cluster::start(1, &FLAGS);
+    let (node, shards) = (&cluster[0], folder(&cluster, "shards"));
+    let [first, second, third] = ["1", "2", "3"].map(|name| folder(&cluster, &format!("shards/{name}")));
+    write_in(&first, &["--dbfilename", "dump.rdb.bak"], "SET deleted 1\nSAVE");
+    write_in(&first, &[], "SET a 1\nSAVE");
+    write_in(&second, &["--dbfilename", "dump-6380"], "SET b 1\nSAVE");
+    write_in(&third, &[], "SET c stale\nSAVE");
+    let commands = "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n*3\r\n$3\r\nSET\r\n$1\r\nc\r\n$1\r\n1\r\n";
+    fs::write(third.join("appendonly.log"), commands).unwrap();
+    fs::write(folder(&cluster, "shards/4").join("dump.rdb.gz"), b"\x1f\x8b").unwrap();
+    std::os::unix::fs::symlink("nowhere", shards.join("5")).unwrap();
+
+    let left_out = ["Not included: ", "1/dump.rdb.bak", "shards/4", "shards/5"];
+    Recipe::of(&shards, node, &[], &left_out).run(0, &left_out);
+    converse(&mut node.client(), "DBSIZE => 3\nMGET a b c => [1 1 1]\nFLUSHALL => OK");
+    Recipe::of(&third.join("dump.rdb"), node, &[], &["dump.rdb is left out"]).run(0, &[]);
+    converse(&mut node.client(), "GET c => 1");
+}
+
+#[test]
+fn an_aof_that_is_cut_before_whole_commands_is_no_success() {
+    let cluster = Cluster::start(1, &FLAGS);
+    let (node, data) = (&cluster[0], folder(&cluster, "data"));
+    write_in(&data, &AOF, "SET a 1\nSET bb 2\nMULTI\nSET ccc 3\nSET d 4\nEXEC");
+    let last = data.join("appendonlydir/appendonly.aof.1.incr.aof");
+    let whole = fs::read_to_string(&last).unwrap();
+    for length in ["$2\r\nbb", "$3\r\nccc"] {
+        fs::write(&last, whole.replace(length, &length.replace('$', "$9000"))).unwrap();
+        Recipe::of(&data, node, &[], &[]).run(1, &["INCOMPLETE", "the AOF is damaged"]);
+    }
+    converse(&mut node.client(), "DBSIZE => 0");
+
+    // A crash has left a transaction without its end.
+    fs::write(&last, &whole[..whole.len() - 5]).unwrap();
+    Recipe::of(&data, node, &[], &[]).run(0, &["has not loaded the last"]);
+    converse(&mut node.client(), "MGET a bb ccc => [1 2 nil]");
+}
+
+#[test]
 fn files_without_keys_and_wrong_files_are_no_success() {
     let cluster = Cluster::start(1, &FLAGS);
     let (node, data) = (&cluster[0], folder(&cluster, "data"));
     let (dump, refused) = (data.join("dump.rdb"), |path: &Path, why| {
-        assert!(Recipe::of(path, node, &[], &[why]).script.is_empty());
+        Recipe::of(path, node, &[], &[why]).run(1, &["nothing was moved"]);
     });
     refused(&data, "has no dump (.rdb) and no AOF");
     refused(&dump, "dump.rdb cannot be read");
@@ -205,7 +245,8 @@ fn files_without_keys_and_wrong_files_are_no_success() {
     fs::write(&dump, b"\x1f\x8b compressed").unwrap();
     refused(&data, "is no RDB file");
     fs::write(data.join("people.csv"), "id\n1\n").unwrap();
-    refused(&data.join("people.csv"), "--key or --exported is required");
+    let recipe = Recipe::of(&data.join("people.csv"), node, &[], &["--key or --exported is required"]);
+    assert!(recipe.script.is_empty());
 }
 
 #[test]

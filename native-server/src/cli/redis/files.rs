@@ -13,6 +13,7 @@ use std::time::SystemTime;
 
 /// The folders of shards are looked for so many levels below the given one.
 const DEPTH_MAX: u32 = 3;
+const EXTENSIONS: [&str; 3] = ["rdb", "aof", "manifest"];
 const MANIFEST_BYTES_MAX: u64 = 1 << 20;
 /// An AOF without an RDB head begins with this command.
 const FIRST_COMMAND: &[u8] = b"*2\r\n$6\r\nSELECT\r\n";
@@ -43,7 +44,7 @@ pub struct Files {
     pub datasets: Vec<Dataset>,
     /// Dumps that lie beside an AOF, and so are not loaded.
     pub superseded: Vec<Dataset>,
-    /// Those that were not asked for: beside the given file, or below the folder of a server.
+    /// What may have data too: further files of a Redis beside those, and folders among those of shards.
     pub others: Vec<PathBuf>,
 }
 
@@ -155,7 +156,8 @@ impl Dataset {
         Ok(Some(Dataset { path: path.into(), form: Form::Manifest(parts), head }))
     }
 
-    fn parts(&self) -> &[PathBuf] {
+    /// The files that have its data, in their order.
+    pub fn parts(&self) -> &[PathBuf] {
         if let Form::Manifest(parts) = &self.form { parts } else { std::slice::from_ref(&self.path) }
     }
 
@@ -173,6 +175,8 @@ impl Dataset {
 struct Listing {
     files: Vec<PathBuf>,
     folders: Vec<PathBuf>,
+    /// Links that lead nowhere.
+    broken: Vec<PathBuf>,
 }
 
 impl Listing {
@@ -182,8 +186,9 @@ impl Listing {
         paths.sort();
         let (mut folders, mut files): (Vec<_>, Vec<_>) = paths.into_iter().partition(|path| path.is_dir());
         folders.retain(|path| name_of(path) != "lost+found");
+        let broken = files.iter().filter(|path| !path.exists()).cloned().collect();
         files.retain(|path| path.is_file() && !name_of(path).starts_with("temp-"));
-        Ok(Listing { files, folders })
+        Ok(Listing { files, folders, broken })
     }
 
     fn named(&self, extension: &str) -> impl Iterator<Item = &PathBuf> {
@@ -217,14 +222,39 @@ impl Listing {
         }
         Ok(aofs)
     }
+
+    fn dumps(&self) -> Result<Vec<Dataset>, String> {
+        self.named("rdb").filter_map(|path| Dataset::of_file(path).transpose()).collect()
+    }
+
+    /// Adds the dumps and AOFs without their usual extension to those with it. Beside one of their kind that has it they are only
+    /// named, for they may be older copies. So are packed files.
+    fn with_unusual(&self, mut aofs: Vec<Dataset>, mut dumps: Vec<Dataset>) -> Files {
+        let (has_aof, has_dump, mut others) = (!aofs.is_empty(), !dumps.is_empty(), self.broken.clone());
+        let is_usual = |path: &Path| EXTENSIONS.iter().any(|extension| has_extension(path, extension));
+        for path in self.files.iter().filter(|path| !is_usual(path)) {
+            match Dataset::of_file(path).ok().flatten() {
+                Some(dump) if dump.form == Form::Dump && !has_dump => dumps.push(dump),
+                Some(aof) if aof.form == Form::Aof && !has_aof => aofs.push(aof),
+                None if !name_of(path).contains(".rdb.") && !name_of(path).contains(".aof.") => {}
+                _ => others.push(path.clone()),
+            }
+        }
+        Files { others, ..Files::of_server(aofs, dumps) }
+    }
 }
 
 impl Files {
-    /// Those of the servers that work in this folder, or else in the folders below it, down to so many levels.
-    pub fn of_folder(folder: &Path, depth: u32) -> Result<Files, String> {
+    /// Those with the usual names in the folder of a running server.
+    pub fn of_running(folder: &Path) -> Result<Files, String> {
         let listing = Listing::of(folder)?;
-        let dumps = listing.named("rdb").filter_map(|path| Dataset::of_file(path).transpose());
-        let mut files = Files::of_server(listing.aofs()?, dumps.collect::<Result<_, _>>()?);
+        Ok(Files::of_server(listing.aofs()?, listing.dumps()?))
+    }
+
+    /// Those of the servers that work in this folder, or else in the folders below it, down to so many levels.
+    fn of_folder(folder: &Path, depth: u32) -> Result<Files, String> {
+        let listing = Listing::of(folder)?;
+        let mut files = listing.with_unusual(listing.aofs()?, listing.dumps()?);
         let is_of_server = !files.datasets.is_empty();
         for folder in listing.folders.iter().filter(|_| depth > 0) {
             let below = Files::of_folder(folder, depth - 1);
@@ -233,9 +263,9 @@ impl Files {
                 files.others.extend(paths.filter(|path| files.datasets.iter().all(|it| it.path != *path)));
             } else {
                 let Files { datasets, superseded, others } = below?;
+                files.others.extend(if datasets.is_empty() { vec![folder.clone()] } else { others });
                 files.datasets.extend(datasets);
                 files.superseded.extend(superseded);
-                files.others.extend(others);
             }
         }
         Ok(files)
@@ -259,7 +289,7 @@ impl Files {
                 false => Ok(Some(files)),
             };
         }
-        let is_named = ["rdb", "aof", "manifest"].iter().any(|extension| has_extension(path, extension));
+        let is_named = EXTENSIONS.iter().any(|extension| has_extension(path, extension));
         match path.metadata() {
             Err(error) if is_named || path.extension().is_none() => return Err(unreadable(path)(error)),
             Ok(it) if it.is_file() => {}
@@ -272,8 +302,10 @@ impl Files {
         let Some(given) = Dataset::of_file(path)? else { return Ok(None) };
         let beside = Listing::of(path.parent().unwrap_or(path))?;
         if given.form == Form::Dump && !is_part(path) {
-            let others = beside.named("rdb").filter(|other| *other != path).cloned().collect();
-            return Ok(Some(Files { others, ..Files::of_server(beside.aofs()?, vec![given]) }));
+            let mut files = beside.with_unusual(beside.aofs()?, vec![given]);
+            files.others.extend(beside.named("rdb").cloned());
+            files.others.retain(|other| other != path);
+            return Ok(Some(files));
         }
         match beside.manifests()?.into_iter().find(|aof| aof.parts().contains(path)) {
             Some(aof) => Ok(Some(only(vec![aof]))),

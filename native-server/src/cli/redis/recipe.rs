@@ -8,9 +8,9 @@ use super::files::{Dataset, Files, Form};
 use super::rdb::Head;
 use crate::cli::{KeysOptions, complain};
 use std::ffi::{OsStr, OsString};
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The flags of this command that the script passes on. Each takes a value.
 const PASSED_FLAGS: [&str; 6] = ["--admin", "--certs", "--tls-ca", "--user", "--password-file", "--match"];
@@ -20,8 +20,27 @@ const NAMED_COUNT_MAX: usize = 3;
 /// Says what was found, and prints the script.
 pub fn print(files: &Files, options: &RedisOptions, at: &KeysOptions) {
     // If it cannot be written, the reader has gone. The exit status says in any case that nothing was imported.
-    let _ = std::io::stdout().write_all(&script(&files.datasets, options, at.keyspace));
+    let _ = std::io::stdout().write_all(&script(files, options, at.keyspace));
     complain(explanation(files, options, at.keyspace));
+}
+
+/// Prints a script that fails, for files that are refused. An empty one would succeed.
+pub fn print_failure() {
+    let mut out = std::io::stdout();
+    if !out.is_terminal() {
+        let _ = out.write_all(b"echo 'nothing was moved: kvorum import has refused the files' >&2; false\n");
+    }
+}
+
+fn not_included(others: &[PathBuf]) -> Option<String> {
+    let names: Vec<_> = others.iter().take(NAMED_COUNT_MAX).map(|path| path.to_string_lossy()).collect();
+    let more = if others.len() > names.len() { ", …" } else { "" };
+    (!names.is_empty()).then(|| {
+        format!(
+            "Not included: {}{more}. For several shards, give a folder that has one unpacked file or one folder for each.",
+            names.join(", ")
+        )
+    })
 }
 
 fn describe(Dataset { path, form, head }: &Dataset) -> String {
@@ -60,14 +79,7 @@ fn explanation(
                 .into(),
         );
     }
-    if !others.is_empty() {
-        let names: Vec<_> = others.iter().take(NAMED_COUNT_MAX).map(|path| path.to_string_lossy()).collect();
-        let more = if others.len() > names.len() { ", …" } else { "" };
-        lines.push(format!(
-            "Not included: {}{more}. For several shards, give a folder that has one file or folder for each.",
-            names.join(", ")
-        ));
-    }
+    lines.extend(not_included(others));
     let work = if options.verify { "compares" } else { "imports and verifies" };
     let shift = if keyspace > 0 { format!(" plus {keyspace}") } else { String::new() };
     lines.push(format!(
@@ -97,7 +109,7 @@ fn passed_flags(mut words: impl Iterator<Item = OsString>) -> Vec<OsString> {
 }
 
 /// The body of a function that copies the files, and starts a server on the copy.
-fn loading(Dataset { path, form, head }: &Dataset) -> Vec<u8> {
+fn loading(dataset @ Dataset { path, form, head }: &Dataset) -> Vec<u8> {
     let copy =
         |from: &Path, to: &str| [b"  cp ", &quoted(from)[..], b" \"$copy/", to.as_bytes(), b"\"\n"].concat();
     let mut lines = match form {
@@ -110,6 +122,7 @@ fn loading(Dataset { path, form, head }: &Dataset) -> Vec<u8> {
             lines
         }
     };
+    lines.extend(dataset.parts().last().map(|part| [b"  last_part=", &quoted(part)[..], b"\n"].concat()));
     let program = head.as_ref().map_or("redis-server", Head::program);
     let has_aof = if *form == Form::Dump { "no" } else { "yes" };
     lines.push(format!("  start {program} --appendonly {has_aof}\n").into());
@@ -117,7 +130,7 @@ fn loading(Dataset { path, form, head }: &Dataset) -> Vec<u8> {
 }
 
 /// It runs in a subshell, so that it can also be pasted.
-fn script(datasets: &[Dataset], options: &RedisOptions, keyspace: u8) -> Vec<u8> {
+fn script(Files { datasets, others, .. }: &Files, options: &RedisOptions, keyspace: u8) -> Vec<u8> {
     let fixed = include_str!("recipe.sh").lines().filter(|line| !line.starts_with('#'));
     let mut out = format!("(\n{}\n\n", fixed.collect::<Vec<_>>().join("\n")).into_bytes();
     out.extend(b"import_database() {\n  number=$1\n  shift\n  ");
@@ -133,7 +146,11 @@ fn script(datasets: &[Dataset], options: &RedisOptions, keyspace: u8) -> Vec<u8>
     for (number, dataset) in (1..).zip(datasets) {
         out.extend([format!("load_{number}() {{\n").as_bytes(), &loading(dataset), b"}\n\n"].concat());
     }
-    out.extend((steps(datasets.len(), options.verify) + "finish\n)\n").bytes());
+    out.extend((steps(datasets.len(), options.verify) + "finish\n").bytes());
+    if let Some(note) = not_included(others) {
+        out.extend([b"printf '%s\\n' ", &quoted(note)[..], b" >&2\n"].concat());
+    }
+    out.extend(b")\n");
     out
 }
 

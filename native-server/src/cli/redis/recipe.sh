@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 set -eu
-port=${SOURCE_PORT:-6390} pid='' has_keys='' has_failed=''
+port=${SOURCE_PORT:-6390} pid='' has_keys='' has_failed='' last_part=''
 copy=$(mktemp -d)
 trap 'stop; rm -rf "$copy"' EXIT
 trap 'exit 130' HUP INT TERM
@@ -22,6 +22,24 @@ start() {
     sleep 0.1
   done
   grep -i -e 'truncat' -e 'critical' "$copy/log" >&2 || true
+  offset=$(sed -n 's/.*Truncating the AOF.* at offset \([0-9]*\).*/\1/p' "$copy/log")
+  [ -z "$offset" ] || check_cut
+}
+
+cut_lines() {
+  tail -c "+$((offset + 1))" "$last_part" | tr -d '\r' | grep -av '^#TS:'
+}
+
+# A crash leaves half a command or transaction at the end. A server cuts an AOF likewise at a damaged length, with all behind it.
+check_cut() {
+  echo "the server has not loaded the last $(($(wc -c <"$last_part") - offset)) bytes of the AOF" >&2
+  sign='\*[0-9][0-9]*'
+  if cut_lines | head -n 3 | grep -aqix MULTI; then sign=EXEC; fi
+  if cut_lines | sed 1d | grep -aqix "$sign"; then
+    echo "the move is INCOMPLETE: those bytes hold further commands, so the AOF is damaged behind byte $offset of $last_part." \
+      'Mend a copy of it there, or cut one with redis-check-aof --fix to do without those commands' >&2
+    exit 1
+  fi
 }
 
 stop() {

@@ -42,7 +42,7 @@ pub fn check(server: &mut Server) -> Result<Option<String>, String> {
     };
     let Some(folder) = setting(connection, "dir")? else { return Ok(None) };
     // The folder may be closed to this account, or be in a container.
-    let Ok(Files { datasets, superseded, .. }) = Files::of_folder(&folder, 0) else { return Ok(None) };
+    let Ok(Files { datasets, superseded, .. }) = Files::of_running(&folder) else { return Ok(None) };
     let own_dump = setting(connection, "dbfilename")?.map(|name| folder.join(name)).filter(|_| !has_aof);
     let is_own = |dump: &&Dataset| Some(&dump.path) == own_dump.as_ref();
     let aof_count = datasets.iter().filter(|it| it.form != Form::Dump).count();
