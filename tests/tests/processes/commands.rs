@@ -161,7 +161,7 @@ fn command_says_where_keys_are_and_what_is_refused() {
     // A cluster client finds the node by this, and that refuses.
     assert_eq!(lcs[3..6], [Reply::Integer(1), Reply::Integer(2), Reply::Integer(1)]);
     assert_eq!(strings(&lcs[7]), ["refused"]);
-    assert!(ask("LCS k v").error().contains("GET it"));
+    assert!(ask("LCS k v").error().contains("GET both"));
     let usage = memory[9].items().iter().find(|sub| sub.items()[0] == Reply::bulk("memory|usage")).unwrap();
     assert_eq!(usage.items()[3], Reply::Integer(2));
 
