@@ -48,7 +48,7 @@
 //! at TIME burst N                        they send so many writes at once
 //! at TIME work MILLISECONDS              one of them runs scripts that work for so long; 0 ends it
 //! at TIME turns MICROSECONDS             nodes gather their inputs for up to so long; 0 ends it
-//! at TIME protocol NODE 6|7              from its next start on, that is its newest peer protocol; 5 counts as 6
+//! at TIME protocol NODE 5|6|7            from its next start on, it plays the release before (5), or this build
 //! at TIME fill N                         the steady clients write N keys of 2,000 random bytes, one every 2 ms
 //! at TIME size NODE BYTES                its disk has that size
 //! at TIME await NODE|all                 the rest of the script is put off until that node is ready, or until all that run
@@ -65,6 +65,7 @@
 mod strain;
 mod word;
 
+pub(crate) use strain::RELEASE_BEFORE;
 pub use strain::{Habit, Strain};
 
 use crate::base::{Micros, Order};

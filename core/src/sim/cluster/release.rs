@@ -5,20 +5,20 @@ use crate::message::Protocols;
 
 #[derive(Debug, Clone)]
 pub struct Release {
-    /// The newest protocol of the build that the next start takes.
-    pub installed: u16,
+    /// Whether the next start takes the release before.
+    pub is_older_installed: bool,
     /// The newest build has opened these folders, so no older one can.
     upgraded_stores: VecSet<u64>,
 }
 
 impl Release {
     pub fn newest() -> Release {
-        Release { installed: Protocols::ALL.newest, upgraded_stores: VecSet::new() }
+        Release { is_older_installed: false, upgraded_stores: VecSet::new() }
     }
 
     /// A node starts on that folder. Returns its newest protocol.
     pub fn start(&mut self, store: u64) -> u16 {
-        if self.installed == Protocols::ALL.newest {
+        if !self.is_older_installed {
             self.upgraded_stores.insert(store);
         }
         self.protocol_on(store)

@@ -5,8 +5,9 @@ use crate::message::Protocols;
 use crate::ring::TOKEN_COUNT_MAX;
 use core::fmt;
 
-/// Released scripts name this protocol.
-const SCRIPTED_PROTOCOL_MIN: u16 = 5;
+/// The number that stands for the release before in [`Strain::Protocol`]. Released scripts say 5 for that, and 6
+/// for the present build, so these do not follow the protocols.
+pub(crate) const RELEASE_BEFORE: u16 = 5;
 /// Most writes of a burst, and most journals of the steady clients.
 const COUNT_MAX: u32 = 10_000;
 /// Healing does not end long turns, so they must stay well below the timeouts of a node.
@@ -64,8 +65,7 @@ pub enum Strain {
     Turns(u32),
     /// The clients of single keys have this habit.
     Clients(Habit),
-    /// From its next start on, a node runs a build whose newest peer protocol is this one, or else the
-    /// oldest that this build speaks.
+    /// From its next start on, a node plays the release before if the number is 5, and this build if it is higher.
     Protocol(NodeIndex, u16),
     /// The steady clients write so many keys that do not compress, always the same ones.
     Fill(u32),
@@ -123,7 +123,7 @@ impl Strain {
             }
             ("protocol", [node, number])
                 if let Ok(number) = number.parse()
-                    && (SCRIPTED_PROTOCOL_MIN..=Protocols::ALL.newest).contains(&number) =>
+                    && (RELEASE_BEFORE..=Protocols::ALL.newest).contains(&number) =>
             {
                 Strain::Protocol(parse_node(node)?, number)
             }

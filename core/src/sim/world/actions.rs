@@ -7,7 +7,7 @@ use crate::control::Leave;
 use crate::ring::Mode;
 use crate::sim::checkers::{Check, ends_order};
 use crate::sim::cluster::{Arrival, Event, Host, Leaving, Way, leave_little};
-use crate::sim::script::{Action, DiskMood, NodeIndex, Strain};
+use crate::sim::script::{Action, DiskMood, NodeIndex, RELEASE_BEFORE, Strain};
 use crate::sim::verdict::Checker;
 
 impl World {
@@ -150,7 +150,7 @@ impl World {
             Strain::Settled => self.checkers.keys.demand_settled(&self.cluster, &mut self.findings),
             Strain::Turns(micros) => self.gathering = Micros(u64::from(micros)),
             Strain::Protocol(node, number) if let Some(host) = self.cluster.host(node) => {
-                host.release.installed = number
+                host.release.is_older_installed = number == RELEASE_BEFORE
             }
             Strain::Narrow(rate) => self.cluster.network.rate = rate,
 
