@@ -36,9 +36,12 @@ def tier_of(root: Path, name: str) -> str:
 
 
 def root_of(suite: str) -> Path:
-    """Finds the root file of a suite without cargo. That of `compat-rust` is compat/rust/main.rs."""
+    """Finds the root file of a suite without cargo: a manifest names it, or it lies where cargo looks."""
     tests = Path(__file__).resolve().parents[1]
-    for file in (f"tests/{suite}.rs", f"tests/{suite}/main.rs", f"{suite.replace('-', '/')}/main.rs"):
+    for manifest in tests.parent.glob("*/Cargo.toml"):
+        if named := re.search(rf'\[\[test\]\]\nname = "{suite}"\npath = "(.*)"', manifest.read_text()):
+            return manifest.parent / named[1]
+    for file in (f"tests/{suite}.rs", f"tests/{suite}/main.rs"):
         if (tests / file).is_file():
             return tests / file
     raise SystemExit(f"there is no suite `{suite}`")
