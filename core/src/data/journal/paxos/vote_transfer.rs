@@ -171,7 +171,9 @@ impl VoteTransfer {
             let next = next.filter(|(_, step)| step.id.index <= last_index);
             let applied = cx.store.journal(id).applied();
             if let Some((ballot, step)) = next.as_ref().filter(|(_, step)| step.id.index > applied.index) {
-                if acceptor::is_full(cx, id, step) {
+                // An heir that has applied as much as its source goes beyond its limit, by no more than the
+                // source holds. The steps may lie behind a gap, and no leader closes that during a merge.
+                if applied < head.applied && acceptor::is_full(cx, id, step) {
                     return Some(head.applied); // The source is asked again, and may have applied it by then.
                 }
                 // It stores the step under the source's ballot and sends no vote, so it breaks no promise.

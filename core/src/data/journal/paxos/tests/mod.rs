@@ -310,6 +310,24 @@ fn a_new_owner_takes_over_a_write_that_its_sources_have_only_accepted() {
 }
 
 #[test]
+fn a_full_heir_takes_over_the_steps_that_its_source_holds_behind_a_gap() {
+    let mut cluster = Cluster::new(4, 3);
+    cluster.catch_up.accepted_bytes_max = 0;
+    cluster.restart(3);
+    for index in [3, 4, 5] {
+        let held = step(ballot(4), StepId { name: ballot(4), index: index - 1 }, "behind a gap");
+        assert!(is_vote(&cluster.ask(1, 2, accept(4, &held))));
+    }
+
+    // No leader closes the gap, as during a merge.
+    cluster.change_owners(&[0, 1, 2], &[0, 2, 3], &[2, 3]);
+    assert_eq!(cluster.inherit(3, &[2]), Inherited::Open);
+    cluster.connect(&[2, 3]);
+    assert_eq!(cluster.inherit(3, &[2]), Inherited::All);
+    assert_eq!(cluster.node(3).cx.store.journal(JOURNAL).accepted.len(), 3);
+}
+
+#[test]
 fn a_read_that_began_among_three_owners_does_not_take_two_of_five_for_a_majority() {
     let mut cluster = Cluster::new(5, 3);
     cluster.change_owners(&[0, 1, 2, 3, 4], &[], &[1, 2, 3, 4]);
