@@ -1,20 +1,16 @@
 //! A setting that was given and has no effect is named in the log. One that was not given, or that fits, is not.
 
 use crate::access::certificates;
+use crate::last_copies::wait_logged;
 use crate::problems::{wait_no_problems, wait_problem};
 use crate::stock_clients::root;
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, PATIENCE};
-use kvorum_tests::wait::until;
+use kvorum_tests::node::Node;
 use rustix::process::Signal;
 use std::fs;
 
 fn words(line: &str) -> Vec<&str> {
     line.split_whitespace().collect()
-}
-
-fn wait_for_log(node: &Node, text: &str) {
-    until(PATIENCE, text, || Some(node.log()).filter(|log| !log.contains(text)).map_or(Ok(()), Err));
 }
 
 /// Stops the node, so that its log is whole, and empties that. Returns the warnings of ignored settings.
@@ -31,7 +27,7 @@ fn expect(node: &mut Node, flags: &str, expected: &[(&str, &str)]) {
     node.spawn(&words(flags));
     node.wait_ready();
     for (flag, _) in expected {
-        wait_for_log(node, &format!("{flag} is ignored"));
+        wait_logged(node, &format!("{flag} is ignored"));
     }
     let warnings = take_warnings(node);
     assert_eq!(warnings.len(), expected.len(), "{flags}: {warnings:#?}");
@@ -87,8 +83,8 @@ fn a_joiner_with_another_mode_has_a_problem_until_its_file_is_corrected() {
     cluster.add(&["--config", file.to_str().unwrap()]).variables.push(("KVORUM_N", "5".into()));
     cluster.spawn(1);
     cluster.wait_whole();
-    wait_for_log(&cluster[1], &format!("--mode redis (from {}) is ignored", file.display()));
-    wait_for_log(&cluster[1], "--n 5 (from KVORUM_N) is ignored");
+    wait_logged(&cluster[1], &format!("--mode redis (from {}) is ignored", file.display()));
+    wait_logged(&cluster[1], "--n 5 (from KVORUM_N) is ignored");
     wait_problem(&cluster[1], "mode-ignored", "restart it without that setting");
 
     let errors = |node: &Node| {
@@ -105,7 +101,7 @@ fn a_joiner_with_another_mode_has_a_problem_until_its_file_is_corrected() {
 
     fs::write(&file, "disk-max = \"1G\"\nslowlog-max-len = 5\n").unwrap();
     cluster[1].signal(Signal::HUP);
-    wait_for_log(&cluster[1], "were read again");
+    wait_logged(&cluster[1], "were read again");
     wait_no_problems(&cluster[1]);
     let mut waiting = take_warnings(&mut cluster[1]);
     waiting.retain(|warning| warning.ends_with("until the node restarts"));
@@ -145,7 +141,7 @@ fn a_setting_that_others_leave_without_effect_is_named() {
     let all = format!("{files} --certs {certs} --peer-cert {certificate} --peer-key {key} --peer-ca {ca}");
     for (flags, count) in [(files, 0), (format!("{all} --require-client-certs"), 1), (all, 2)] {
         node.spawn(&words(&flags));
-        wait_for_log(node, "clients on");
+        wait_logged(node, "clients on");
         let warnings = take_warnings(node);
         let named: Vec<&str> = warnings.iter().map(|warning| words(warning)[0]).collect();
         assert_eq!(named, ["--certs", "--tls-ca"][..count]);
@@ -160,7 +156,7 @@ fn a_password_file_that_the_clusters_users_override_is_noted() {
     cluster[0].client().ask(&words("ACL SETUSER default resetpass >another-long-secret")).unwrap();
     cluster[0].terminate();
     cluster[0].spawn(&["--password-file", file.to_str().unwrap()]);
-    wait_for_log(&cluster[0], "does not log in the user `default`");
+    wait_logged(&cluster[0], "does not log in the user `default`");
 }
 
 #[test]
