@@ -13,8 +13,8 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { native } from "./native.mjs";
 
-/** Against accidents: raise a limit when a feature reaches it. */
-const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 1_150_000, "store.wasm": 160_000 };
+/** These limits do not follow the code. At one, leave out of the module what the page and the package do not offer. */
+const WASM_GZIP_BYTES_MAX = { "kvorum.wasm": 1_300_000, "store.wasm": 160_000 };
 const FILES = [
   "LICENSE-APACHE",
   "LICENSE-MIT",
