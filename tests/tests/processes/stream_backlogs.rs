@@ -166,6 +166,8 @@ fn read_in_all_ways(client: &mut Client, count: usize) {
 fn a_group_gets_through_a_million_entries() {
     let cluster = Cluster::start(3, &["--partitions", "64", "--mode", "redis"]);
     let client = &mut cluster[1].client();
+    // One read may work for 20 CPU-seconds. On a busy machine its node answers only within the longest wait, 120 s.
+    client.stream().set_read_timeout(Some(Duration::from_secs(130))).unwrap();
     fill(client, "s", "g", 1_000_000, 20);
     read_in_all_ways(client, 1_000_000);
     converse(client, "XGROUP DELCONSUMER s g bob => 1000000");
