@@ -1,6 +1,7 @@
 //! Who may join a cluster that has a password, and what the members log about it.
 
 use super::users::{ask, play};
+use crate::last_copies::wait_logged;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
@@ -26,12 +27,6 @@ fn logged_in(node: &Node, login: &str) -> Client {
     let mut client = node.client();
     assert_eq!(ask(&mut client, &format!("AUTH {login}")), Reply::ok());
     client
-}
-
-fn wait_logged(node: &Node, text: &str) {
-    until(PATIENCE, &format!("{} logs `{text}`", node.name), || {
-        if node.log().contains(text) { Ok(()) } else { Err(node.log()) }
-    });
 }
 
 /// Whether any file of the folder contains the text.

@@ -29,7 +29,8 @@ pub fn wait_down(asked: &Node, name: &str) {
 }
 
 pub fn wait_logged(node: &Node, words: &str) {
-    until(PATIENCE, words, || if node.log().contains(words) { Ok(()) } else { Err(node.log()) });
+    let what = format!("{} logs `{words}`", node.name);
+    until(PATIENCE, &what, || if node.log().contains(words) { Ok(()) } else { Err(node.log()) });
 }
 
 pub fn lose_disk(node: &mut Node) {

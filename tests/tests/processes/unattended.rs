@@ -1,5 +1,6 @@
 //! What lets nodes run where nobody types a second command or sends a signal, as on Kubernetes.
 
+use crate::last_copies::wait_logged;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, free_address, kvorum};
@@ -9,10 +10,6 @@ use std::fs;
 
 const SMALL: &[&str] = &["--partitions", "64"];
 
-fn wait_for_log(node: &Node, text: &str) {
-    until_true(PATIENCE, text, || node.log().contains(text));
-}
-
 #[test]
 fn a_cluster_begins_only_when_all_peers_have_answered_that_they_are_empty() {
     let mut cluster = Cluster::empty();
@@ -20,11 +17,11 @@ fn a_cluster_begins_only_when_all_peers_have_answered_that_they_are_empty() {
     assert!(complaint(&cluster[0].refused(&["--bootstrap-with", &own.to_string()])).contains("own --peer"));
     cluster.spawn(1);
     cluster[0].spawn(&["--bootstrap-with", &format!("{second},localhost:{}", second.port())]);
-    wait_for_log(&cluster[0], "n2 answers at another address too");
+    wait_logged(&cluster[0], "n2 answers at another address too");
     cluster[0].kill();
 
     cluster[0].spawn(&["--bootstrap-with", &format!("{second},{third}")]);
-    wait_for_log(&cluster[0], &format!("waiting for {third}"));
+    wait_logged(&cluster[0], &format!("waiting for {third}"));
     let statuses = ["/livez", "/readyz"].map(|path| http::get(cluster[0].admin, path).unwrap().status);
     assert_eq!(statuses, [200, 503]);
     cluster.spawn(2);
@@ -45,7 +42,7 @@ fn a_first_node_without_its_volume_waits_for_a_member_and_is_refilled() {
     let (empty, member) = (cluster.add(SMALL).peer, cluster[1].peer);
     cluster.spawn(3);
     cluster[0].spawn(&["--bootstrap-with", &format!("{empty},{member},{}", free_address())]);
-    wait_for_log(&cluster[0], &format!("waiting for {member}"));
+    wait_logged(&cluster[0], &format!("waiting for {member}"));
     cluster.spawn(1);
     cluster.spawn(2);
     cluster.wait_whole();
@@ -70,7 +67,7 @@ fn the_check_before_an_upgrade_fails_while_only_some_members_are_ready() {
     cluster[0].kill();
     let newcomer = cluster.add(SMALL).url();
     cluster.spawn(3);
-    wait_for_log(&cluster[3], "clients on");
+    wait_logged(&cluster[3], "clients on");
     check(&first, &newcomer, 0, "no member");
 }
 
@@ -86,10 +83,10 @@ fn a_changed_password_is_read_without_a_signal_and_spaces_after_it_get_a_warning
     let status = || kvorum(&["status", "--admin", &node.url(), "--password-file", &file]);
 
     fs::write(&file, "").unwrap();
-    wait_for_log(&node, "stays in force");
+    wait_logged(&node, "stays in force");
     assert!(takes("old") && !node.log().contains("ends with a space"));
     fs::write(&file, "new \n").unwrap();
-    wait_for_log(&node, "the password file has changed");
+    wait_logged(&node, "the password file has changed");
     assert!(takes("new ") && !takes("old") && node.log().contains("ends with a space"));
     assert!(complaint(&status()).contains("ends with a space"));
     until_true(PATIENCE, "the problem is gone", || {

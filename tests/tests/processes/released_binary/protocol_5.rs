@@ -3,9 +3,9 @@
 //!
 //! Tier: long
 
-use super::rolling::wait_logged;
 use super::writers::{AVAILABLE, STRONG, Writers, connect};
 use super::{FORMER, OLDER, assert_nothing_lost, released, start_released, start_upgraded, wait_status_line};
+use crate::last_copies::wait_logged;
 use crate::problems::wait_problem;
 use crate::transactions::pipeline;
 use kvorum_tests::cluster::Cluster;

@@ -7,11 +7,12 @@ use super::commands::{self, is_upgraded};
 use super::writers::{AVAILABLE, STRONG, Writers};
 use super::{FORMER, assert_nothing_lost, start_released, start_upgraded, wait_gate_open, wait_status_line};
 use crate::backup::done;
+use crate::last_copies::wait_logged;
 use crate::problems::wait_problem;
 use crate::upgrade::{released_hello, say_to};
 use kvorum_core::message::{Hello, split_frame};
 use kvorum_tests::cluster::{Cluster, Status};
-use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::node::{PATIENCE, complaint, kvorum};
 use kvorum_tests::wait::until_true;
 use kvorum_tests::{http, say};
 use std::collections::BTreeMap;
@@ -98,10 +99,6 @@ fn assert_gate_closed(cluster: &Cluster, index: usize) {
 fn upgrade(cluster: &mut Cluster, index: usize) {
     cluster[index].terminate();
     start_upgraded(cluster, index);
-}
-
-pub fn wait_logged(node: &Node, words: &str) {
-    until_true(PATIENCE, &format!("{} logs `{words}`", node.name), || node.log().contains(words));
 }
 
 fn files_in(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
