@@ -39,6 +39,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
   annotations:
     kvorum/min-machines: "3"
+    kvorum/replicas: "3"
 spec:
   clusterIP: None
   # A node becomes ready only after the others have reached it.
@@ -137,6 +138,9 @@ spec:
             httpGet: { path: /readyz, port: admin, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 5
+          # Services send new connections to a pod for a moment after it was told to stop.
+          lifecycle:
+            preStop: { sleep: { seconds: 5 } }
           resources: {"limits":{"memory":"2Gi"},"requests":{"cpu":"500m","memory":"2Gi"}}
           securityContext:
             allowPrivilegeEscalation: false

@@ -13,8 +13,8 @@ image:
 
 # Drain the last node before you lower this.
 replicas: 3
-# Pods wait until they can spread over so many machines. `auto` is 3 for a new release, and what it was in an upgrade.
-# Give 1 to try the chart on one machine.
+# Pods wait until they can spread over so many machines. `auto` is one for each pod in a new release and in an upgrade that
+# raises `replicas`. Other upgrades ask for no more than before. Give 1 to try the chart on one machine.
 minMachines: auto
 # Has no effect: pod 0 begins the cluster when all other pods have answered that they are empty.
 bootstrap: false

@@ -190,6 +190,10 @@ def install_alone() -> bytes:
 
     helm("upgrade kvorum CHART --no-hooks --set replicas=5,passwordSecret=future")
     assert run_hook("kvorum") == (0, b"all members are ready\n")
+    assert min_machines("kvorum") == 5
+    helm("upgrade kvorum CHART --no-hooks --set replicas=6,minMachines=4")
+    helm("upgrade kvorum CHART --no-hooks --set replicas=6")
+    assert min_machines("kvorum") == 4
     helm("upgrade kvorum CHART --no-hooks --set skipUpgradeCheck=true")
     assert not helm("get hooks kvorum")
     helm("upgrade kvorum CHART --no-hooks --set bootstrap=true")
@@ -238,6 +242,8 @@ def upgrade_from(commit: str) -> None:
     assert nodes[0].execute("get", "order")[1].strip() == b"paid"
     for node in nodes:
         node.stop()
+    helm(f"upgrade {name} CHART --no-hooks --reuse-values --set replicas=4")
+    assert min_machines(name) == 4
 
 
 def install_as_dependency(backup: bytes) -> None:

@@ -58,19 +58,28 @@ annotations:
 {{- end }}
 
 {{/*
-Over how many machines the pods must spread. An upgrade keeps the number that the nodes' Service records: volumes may tie the
-pods of an older release to fewer machines. Offline, the lookups are empty.
+Over how many machines the pods must spread. An installation, and an upgrade that adds pods, ask for one for each pod. Other
+upgrades keep the number that the nodes' Service records: volumes may tie the pods to fewer machines. The Service also records
+the pods, because the StatefulSet may be scaled down or deleted for a moment. Offline, the lookups are empty.
 */}}
 {{- define "kvorum.minMachines" -}}
 {{- $wanted := .Values.minMachines | default "auto" | toString }}
-{{- $running := lookup "v1" "Service" .Release.Namespace (printf "%s-nodes" (include "kvorum.fullname" .)) }}
+{{- $name := include "kvorum.fullname" . }}
+{{- $running := lookup "v1" "Service" .Release.Namespace (printf "%s-nodes" $name) }}
 {{- if ne $wanted "auto" }}
 {{- if not (regexMatch "^[1-9][0-9]*$" $wanted) }}{{ fail "minMachines must be a number above 0, or `auto`" }}{{ end }}
 {{- $wanted }}
 {{- else if $running }}
-{{- get ($running.metadata.annotations | default dict) "kvorum/min-machines" | default 1 }}
+{{- $recorded := $running.metadata.annotations | default dict }}
+{{- $pods := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
+{{- $before := max $pods (get $recorded "kvorum/replicas" | default 0) }}
+{{- if and (gt $before 0) (gt (int64 .Values.replicas) $before) }}
+{{- int64 .Values.replicas }}
+{{- else }}
+{{- max 1 (min .Values.replicas (get $recorded "kvorum/min-machines" | default 1)) }}
+{{- end }}
 {{- else if or .Release.IsInstall (lookup "v1" "Service" .Release.Namespace "") }}
-{{- max 1 (min 3 .Values.replicas) }}
+{{- max 1 .Values.replicas }}
 {{- else }}
 {{- 1 }}
 {{- end }}

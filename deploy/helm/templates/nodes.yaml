@@ -93,6 +93,11 @@ spec:
             httpGet: { path: /readyz, port: admin, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 5
+          {{- if semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version }}
+          # Services send new connections to a pod for a moment after it was told to stop.
+          lifecycle:
+            preStop: { sleep: { seconds: 5 } }
+          {{- end }}
           resources: {{ toJson .Values.resources }}
           {{- include "kvorum.container" . | nindent 10 }}
           volumeMounts:

@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-nodes
-  {{- include "kvorum.metadata" (list . (dict "annotations" (dict "kvorum/min-machines" (include "kvorum.minMachines" .)))) | nindent 2 }}
+  {{- include "kvorum.metadata" (list . (dict "annotations" (dict "kvorum/min-machines" (include "kvorum.minMachines" .) "kvorum/replicas" .Values.replicas))) | nindent 2 }}
 spec:
   clusterIP: None
   # A node becomes ready only after the others have reached it.

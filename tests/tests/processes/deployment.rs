@@ -147,11 +147,13 @@ fn the_chart_takes_numbers_and_quoted_booleans_as_they_are_meant() {
 }
 
 #[test]
-fn a_new_release_needs_three_machines_unless_it_is_told_otherwise() {
+fn a_new_release_needs_a_machine_for_each_pod_unless_it_is_told_otherwise() {
     let Some(folder) = folder_of("helm") else { return };
     for (flags, wanted) in [
         ("--set zones.enabled=true", &["3"][..]),
         ("--set replicas=2", &["2"]),
+        ("--set replicas=4", &["4"]),
+        ("--set replicas=5,minMachines=3", &["3"]),
         ("--set minMachines=1", &[]),
         ("--is-upgrade", &[]),
         ("--is-upgrade --set minMachines=5", &["5"]),
@@ -162,6 +164,16 @@ fn a_new_release_needs_three_machines_unless_it_is_told_otherwise() {
         let found: Vec<&str> =
             rendered.lines().filter_map(|line| line.trim().strip_prefix("minDomains: ")).collect();
         assert_eq!(found, wanted, "{flags}");
+    }
+}
+
+#[test]
+fn a_pod_pauses_before_it_stops_where_kubernetes_can_do_that() {
+    let Some(folder) = folder_of("helm") else { return };
+    for (version, pauses) in [("1.29.4", false), ("1.30.0", true), ("v1.33.1-gke.7", true)] {
+        let rendered =
+            run(folder.join("helm"), &["template", "shop", "deploy/helm", "--kube-version", version]);
+        assert_eq!(rendered.contains("preStop: { sleep: "), pauses, "{version}");
     }
 }
 
