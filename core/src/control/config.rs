@@ -101,6 +101,8 @@ pub struct Config {
     pub admin: String,
     /// Where peers reach it.
     pub peer: String,
+    /// The zone with which it founds a cluster or is admitted to one; empty for none.
+    pub zone: String,
     /// What was restored goes before it; but the node to join is told if this one has other addresses than it had.
     pub start: Start,
     /// A random number of the host, another one at every start.

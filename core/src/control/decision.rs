@@ -109,7 +109,7 @@ impl Control {
                         self.welcome(address);
                     }
                     let reply_to = self.config.peer.clone();
-                    self.write_to(member.peer, ControlMessage::Who { nonce, reply_to });
+                    self.write_to(member.peer, ControlMessage::Who { nonce, reply_to, wants_zone: false });
                 }
                 self.pass_on(request, is_direct);
             }
@@ -138,22 +138,21 @@ impl Control {
         }
     }
 
-    /// Asks for the name and the store behind the address of a node that waits to be admitted.
+    /// Asks for the name, the store and the zone behind the address of a node that waits to be admitted.
     fn call_back(&mut self, now: Micros, request: &JoinRequest) {
         let Some(call) = self.admission.call(now, request) else { return };
         let JoinRequest { name, peer, .. } = request;
         if call.is_newly_unreached {
             self.out.notice(Notice::JoinerUnreached { name: name.clone(), peer: peer.clone() });
         }
-        self.write_to(
-            peer.clone(),
-            ControlMessage::Who { nonce: call.nonce, reply_to: self.config.peer.clone() },
-        );
+        let wants_zone = self.current.as_ref().is_some_and(|it| it.extension.allows_protocol_7());
+        let reply_to = self.config.peer.clone();
+        self.write_to(peer.clone(), ControlMessage::Who { nonce: call.nonce, reply_to, wants_zone });
     }
 
-    pub(super) fn on_here(&mut self, nonce: u64, store: u64, peer: &str) {
+    pub(super) fn on_here(&mut self, nonce: u64, store: u64, peer: &str, zone: String) {
         let Some(current) = &self.current else { return };
-        self.admission.on_call_answered(self.now, nonce, store);
+        self.admission.on_call_answered(self.now, nonce, store, &zone);
         if let Some((request, reason)) = self.admission.on_here(nonce, (store, peer), &current.topology) {
             if request == self.config.join_request() {
                 return self.refuse(reason);

@@ -62,7 +62,7 @@ pub use spread::Spread;
 use crate::base::{Bug, Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader};
 use crate::message::{ControlMessage, Header, JoinRequest, Word};
 use crate::register::{Answer, Proposal, Proposer};
-use crate::ring::{ClusterView, Folder, Liveness, Report, Topology, View, fence};
+use crate::ring::{ClusterView, Folder, Liveness, Member, Report, Topology, View, fence};
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 use consensus::acceptor::TopologyAcceptor;
@@ -306,7 +306,9 @@ impl Control {
         match &self.config.start {
             Start::Join { .. } => self.join_at = Some(now),
             Start::Bootstrap(birth) => {
-                let topology = birth.topology(vec![self.config.join_request().member(MemberId(0))]);
+                let zone = self.config.zone.clone();
+                let founder = Member { zone, ..self.config.join_request().member(MemberId(0)) };
+                let topology = birth.topology(vec![founder]);
                 let extension = birth.extension(self.config.newest_protocol);
                 match topology.check() {
                     Ok(()) => self.learn(topology, extension),
@@ -504,12 +506,13 @@ impl Control {
                     self.refuse(reason);
                 }
             }
-            ControlMessage::Who { nonce, reply_to } => {
+            ControlMessage::Who { nonce, reply_to, wants_zone } => {
                 self.joins.on_called(now);
                 let JoinRequest { name, store, peer, .. } = self.config.join_request();
-                self.write_to(reply_to, ControlMessage::Here { nonce, name, store, peer });
+                let zone = if wants_zone { self.config.zone.clone() } else { String::new() };
+                self.write_to(reply_to, ControlMessage::Here { nonce, name, store, peer, zone });
             }
-            ControlMessage::Here { nonce, store, peer, .. } => self.on_here(nonce, store, &peer),
+            ControlMessage::Here { nonce, store, peer, zone, .. } => self.on_here(nonce, store, &peer, zone),
         }
     }
 

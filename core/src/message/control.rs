@@ -255,6 +255,8 @@ pub enum ControlMessage {
         nonce: u64,
         /// Where the asker is reached.
         reply_to: String,
+        /// The asker wants to hear the zone too. Protocol 7.
+        wants_zone: bool,
     },
     /// I do.
     Here {
@@ -266,6 +268,8 @@ pub enum ControlMessage {
         store: u64,
         /// Where peers reach it, as it says itself: tells a node from a copy of its data dir.
         peer: String,
+        /// Its zone, if it has one and was asked for it. Protocol 7.
+        zone: String,
     },
 }
 
@@ -298,15 +302,21 @@ impl ControlMessage {
                 w.u64(*store);
                 w.bytes(reason.as_bytes());
             }
-            ControlMessage::Who { nonce, reply_to } => {
+            ControlMessage::Who { nonce, reply_to, wants_zone } => {
                 w.u64(*nonce);
                 w.bytes(reply_to.as_bytes());
+                if *wants_zone {
+                    w.u8(1);
+                }
             }
-            ControlMessage::Here { nonce, name, store, peer } => {
+            ControlMessage::Here { nonce, name, store, peer, zone } => {
                 w.u64(*nonce);
                 w.bytes(name.as_bytes());
                 w.u64(*store);
                 w.bytes(peer.as_bytes());
+                if !zone.is_empty() {
+                    w.bytes(zone.as_bytes());
+                }
             }
         }
     }
@@ -317,8 +327,18 @@ impl ControlMessage {
             1 => ControlMessage::Join(JoinRequest::decode(r)?),
             2 => ControlMessage::Welcome { bytes: r.owned()? },
             3 => ControlMessage::Refused { store: r.u64()?, reason: text(r)? },
-            4 => ControlMessage::Who { nonce: r.u64()?, reply_to: text(r)? },
-            5 => ControlMessage::Here { nonce: r.u64()?, name: text(r)?, store: r.u64()?, peer: text(r)? },
+            4 => ControlMessage::Who {
+                nonce: r.u64()?,
+                reply_to: text(r)?,
+                wants_zone: r.remaining() > 0 && r.u8()? != 0,
+            },
+            5 => ControlMessage::Here {
+                nonce: r.u64()?,
+                name: text(r)?,
+                store: r.u64()?,
+                peer: text(r)?,
+                zone: if r.remaining() > 0 { text(r)? } else { String::new() },
+            },
             kind => ControlMessage::Said { header: Header::decode(r)?, word: Word::decode(kind, r)? },
         })
     }
@@ -676,8 +696,14 @@ mod tests {
             ControlMessage::Join(request),
             ControlMessage::Welcome { bytes },
             ControlMessage::Refused { store: 11, reason: "the name is taken".into() },
-            ControlMessage::Who { nonce: 1, reply_to: "a:3".into() },
-            ControlMessage::Here { nonce: 1, name: "n4".into(), store: 11, peer: "a:3".into() },
+            ControlMessage::Who { nonce: 1, reply_to: "a:3".into(), wants_zone: true },
+            ControlMessage::Here {
+                nonce: 1,
+                name: "n4".into(),
+                store: 11,
+                peer: "a:3".into(),
+                zone: "east".into(),
+            },
         ]);
         samples
     }
@@ -690,6 +716,21 @@ mod tests {
             let mut r = Reader::new(&bytes);
             assert_eq!(ControlMessage::decode(&mut r).as_ref(), Ok(&message));
             assert_eq!(r.remaining(), 0);
+        }
+    }
+
+    #[test]
+    fn a_call_without_a_zone_has_the_bytes_of_protocol_6() {
+        let who = ControlMessage::Who { nonce: 1, reply_to: "a".into(), wants_zone: false };
+        let (name, peer, zone) = ("n".into(), "a".into(), String::new());
+        let here = ControlMessage::Here { nonce: 1, name, store: 2, peer, zone };
+        let released: [&[u8]; 2] =
+            [b"\x04\x01\0\0\0\0\0\0\0\x01a", b"\x05\x01\0\0\0\0\0\0\0\x01n\x02\0\0\0\0\0\0\0\x01a"];
+        for (message, released) in [who, here].into_iter().zip(released) {
+            let mut bytes = Vec::new();
+            message.encode(&mut bytes);
+            assert_eq!(bytes, released);
+            assert_eq!(ControlMessage::decode(&mut Reader::new(released)), Ok(message));
         }
     }
 

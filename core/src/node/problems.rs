@@ -5,6 +5,7 @@
 
 mod catching_up;
 mod conflicts;
+mod copies;
 
 pub use catching_up::CATCHING_UP_SECONDS;
 
@@ -74,11 +75,13 @@ pub enum Code {
     NoRoomToCatchUp,
     /// The node was given another `--mode` than its cluster has.
     ModeIgnored,
+    /// Partitions are spread over fewer zones than they could be.
+    ZoneCrowded,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 20] = {
+    pub const ALL: [Code; 21] = {
         use Code::*;
         [
             NoMember,
@@ -101,6 +104,7 @@ impl Code {
             CatchingUp,
             NoRoomToCatchUp,
             ModeIgnored,
+            ZoneCrowded,
         ]
     };
 
@@ -127,6 +131,7 @@ impl Code {
             Code::CatchingUp => "catching-up",
             Code::NoRoomToCatchUp => "no-room-to-catch-up",
             Code::ModeIgnored => "mode-ignored",
+            Code::ZoneCrowded => "zone-crowded",
         }
     }
 }
@@ -257,6 +262,8 @@ pub struct Facts {
     pub standing: Standing,
     /// Its `--mode`, if it was given one.
     pub given_mode: Option<&'static str>,
+    /// Its `--zone`, while the topology does not have that yet.
+    pub pending_zone: Option<String>,
 }
 
 /// The `--mode` with which a cluster was created.
@@ -287,6 +294,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
             list.of_folders(view);
             list.of_members(view, facts);
             list.0.extend(catching_up::problem(view, facts));
+            list.0.extend(copies::crowded_zones(view, facts));
             list.of_clocks(now, view, &facts.name);
             list.of_removal(now, view, facts);
             list.of_mode(view, facts);

@@ -78,6 +78,8 @@ pub enum Remedy {
     SeeStatus,
     /// Take `--mode` out of the settings, or move to a new cluster that has it.
     DropModeOrMove,
+    /// Stop no node of a crowded zone until the copies have moved.
+    AwaitSpread,
 }
 
 impl fmt::Display for Remedy {
@@ -190,6 +192,11 @@ impl fmt::Display for Remedy {
             Remedy::DropModeOrMove => write!(
                 f,
                 "restart it without that setting; or, as a mode cannot be changed, create a new cluster on empty data folders, and move the data with `kvorum export` and `kvorum import`"
+            ),
+            Remedy::AwaitSpread => write!(
+                f,
+                "stop no two nodes of such a zone until the copies have moved: `kvorum status` shows the \
+                 progress, or what the move waits for"
             ),
         }
     }

@@ -2,8 +2,8 @@
 //!
 //! `ring` knows no values, no clocks and no sockets. A [`View`] carries liveness, but it is never judged here. Read
 //! `slot`, `topology` and `view` first; `claim` and `placement` then say how partitions are shared out.
-//! `placement`, `extension`, `settings`, `ancestry`, `fence` and `cluster_view` are wiring between the control
-//! plane and the shards, and no part of the crate's stable interface.
+//! `placement`, `extension`, `settings`, `ancestry`, `fence`, `zones` and `cluster_view` are wiring between
+//! the control plane and the shards, and no part of the crate's stable interface.
 
 mod slot;
 mod topology;
@@ -18,6 +18,8 @@ pub mod fence;
 mod placement;
 mod report;
 mod settings;
+#[doc(hidden)]
+pub mod zones;
 
 #[cfg(test)]
 pub(crate) mod fixture;

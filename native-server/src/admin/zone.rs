@@ -1,18 +1,26 @@
-//! `--zone`: asks the cluster to put this node into its zone, as `kvorum node zone` does.
+//! `--zone`: asks the cluster to put this node into its zone, as `kvorum node zone` does. That is needed if the flag has
+//! changed, or if the node was admitted before the protocol gate. Otherwise a node has its zone from the start.
 
 use super::Admin;
 use kvorum_core::control::{Assigned, Assignment, Input};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Between two requests. One that is not repeated within 3 s is dropped.
 const ASK_EVERY: Duration = Duration::from_millis(500);
 
-/// Asks until it is decided. That waits for partitions that move, also for those of this node's own join.
+/// Asks until it is decided. That waits for partitions that move.
 pub async fn claim(admin: Admin, zone: String) {
+    admin.shared.is_zone_pending.store(true, Ordering::Relaxed);
+    ask(&admin, &zone).await;
+    admin.shared.is_zone_pending.store(false, Ordering::Relaxed);
+}
+
+async fn ask(admin: &Admin, zone: &str) {
     let mut logged = String::new();
     loop {
         if let Some(view) = admin.shared.view() {
-            let assignment = Assignment { member: view.me, what: Assigned::Zone(zone.clone()) };
+            let assignment = Assignment { member: view.me, what: Assigned::Zone(zone.into()) };
             match assignment.plan(&view) {
                 Ok(plan) if plan.is_under_way => return tracing::info!("this node is in zone {zone}"),
                 Ok(_) => {

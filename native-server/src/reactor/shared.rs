@@ -130,6 +130,8 @@ pub struct Shared {
     pub is_behind: AtomicBool,
     /// It asks to join, and no member has reached it at its address.
     pub is_uncalled: AtomicBool,
+    /// Its `--zone` is not decided yet.
+    pub is_zone_pending: AtomicBool,
     stage: AtomicU8,
     /// Why the node cannot go on, if it cannot.
     fatal: Mutex<Option<String>>,
@@ -186,6 +188,7 @@ impl Shared {
             users_epoch: AtomicU64::new(0),
             is_behind: AtomicBool::new(false),
             is_uncalled: AtomicBool::new(false),
+            is_zone_pending: AtomicBool::new(false),
             stage: AtomicU8::new(0),
             fatal: Mutex::new(None),
             has_left: AtomicBool::new(false),

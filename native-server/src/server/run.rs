@@ -551,6 +551,7 @@ fn control(
         listen: settings.listen.clone(),
         admin: settings.admin.clone(),
         peer: settings.peer.clone(),
+        zone: settings.zone.clone().unwrap_or_default(),
         start,
         entropy: random()?,
         newest_protocol: Protocols::ALL.newest,

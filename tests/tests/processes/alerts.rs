@@ -62,6 +62,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("catching-up", "warning", "KvorumCatchUpStalled"),
     ("no-room-to-catch-up", "critical", "KvorumCriticalProblem"),
     ("mode-ignored", "warning", "KvorumProblem"),
+    ("zone-crowded", "warning", "KvorumProblem"),
 ];
 
 /// The first scrape that contains all these texts, with the series `up` that Prometheus adds.

@@ -132,7 +132,7 @@ fn a_node_of_the_next_protocol_is_taken_and_what_only_it_knows_is_passed_over() 
     hello.extend_from_slice(b"more");
     let (own, mut question) = (TcpListener::bind(free_address()).unwrap(), Vec::new());
     let reply_to = own.local_addr().unwrap().to_string();
-    PeerMessage::Control(ControlMessage::Who { nonce: 1, reply_to }).encode(&mut question);
+    PeerMessage::Control(ControlMessage::Who { nonce: 1, reply_to, wants_zone: false }).encode(&mut question);
     let (note, control, data) = ([59], [0, 255], [1, 0, 0, 255]);
     let frames = [&hello[..], &note, &control, &data, &question].map(frame);
     let _open = say_to(&cluster[0], &frames.concat());

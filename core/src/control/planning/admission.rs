@@ -5,6 +5,8 @@
 //! folder. Each is let in only if nobody with the old store answers at the member's address, which is asked first.
 //!
 //! A new folder is let in only while it answers at the address that it advertises: quorums count on it from the first moment.
+//! That answer also has its zone, so that its share is placed right at once. The request itself cannot carry it, for the node
+//! does not know which protocol the members speak.
 
 use super::evolution::MEMBER_COUNT_MAX;
 use crate::base::VecMap;
@@ -46,6 +48,16 @@ struct Pending {
     answered_at: Option<Micros>,
     /// It kept asking, and did not answer in time.
     is_unreached: bool,
+    /// The zone that it has named in its answer.
+    zone: String,
+}
+
+/// A request that may be granted now.
+#[derive(Debug, Clone)]
+pub(crate) struct Join {
+    pub request: JoinRequest,
+    /// The zone of the node, if it becomes a new member.
+    pub zone: String,
 }
 
 /// A question to the address of a node that asks to join.
@@ -158,6 +170,7 @@ impl Admission {
             call_nonce,
             answered_at: None,
             is_unreached: false,
+            zone: String::new(),
         };
         self.pending.insert(name, pending);
         true
@@ -172,10 +185,11 @@ impl Admission {
         Some(Call { nonce, is_newly_unreached })
     }
     /// The node with this store answers. Another node at the address that was called does not count.
-    pub fn on_call_answered(&mut self, now: Micros, nonce: u64, store: u64) {
+    pub fn on_call_answered(&mut self, now: Micros, nonce: u64, store: u64, zone: &str) {
         for (_, pending) in self.pending.iter_mut() {
             if (pending.call_nonce, pending.request.store) == (Some(nonce), store) {
                 (pending.answered_at, pending.is_unreached) = (Some(now), false);
+                pending.zone = if zone.len() <= TEXT_BYTES_MAX { zone.into() } else { String::new() };
             }
         }
     }
@@ -225,7 +239,7 @@ impl Admission {
         self.pending.retain(|_, pending| now.since(pending.last_at) <= FORGOTTEN);
     }
     /// Requests that may be granted now.
-    pub fn granted(&mut self, now: Micros, topology: &Topology) -> Vec<JoinRequest> {
+    pub fn granted(&mut self, now: Micros, topology: &Topology) -> Vec<Join> {
         self.expire(now);
         let is_granted = |pending: &&Pending| match topology.member_named(&pending.request.name) {
             Some(_) => pending.is_gone,
@@ -238,7 +252,7 @@ impl Admission {
             .values()
             .filter(is_granted)
             .filter(answers)
-            .map(|pending| pending.request.clone())
+            .map(|pending| Join { request: pending.request.clone(), zone: pending.zone.clone() })
             .collect()
     }
     /// Members that speak from another address than the topology has, with that address: nobody else with their store answers

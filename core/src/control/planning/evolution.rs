@@ -11,6 +11,7 @@
 //!
 //! It knows no ballots, no messages and no time. Its result counts only if the register decides it.
 
+use super::admission::Join;
 use super::assignment::{Assigned, Assignment};
 use super::departure::{Departure, Leave, loss_obstacle};
 use super::inheritance::Inheritance;
@@ -31,7 +32,7 @@ pub(crate) const MEMBER_COUNT_MAX: usize = 1_000;
 /// What members request and what is known, as seen by the one who would propose.
 pub(crate) struct Requests<'a> {
     /// Who may come in, or come back: their claims to their names have been looked into.
-    pub joins: &'a [JoinRequest],
+    pub joins: &'a [Join],
     /// Members that an operator wants to leave the cluster.
     pub departures: &'a [Departure],
     /// Zones and replacements that operators ask for.
@@ -148,7 +149,10 @@ impl Requests<'_> {
     fn leavers(&self, topology: &Topology) -> Vec<Departure> {
         let is_there = |name: &str| match topology.member_named(name) {
             Some(successor) => !successor.leaving,
-            None => self.joins.iter().any(|join| join.name == name && self.is_admissible(topology, join)),
+            None => self
+                .joins
+                .iter()
+                .any(|Join { request, .. }| request.name == name && self.is_admissible(topology, request)),
         };
         let replaced = topology.members.iter().filter(|member| !member.successor.is_empty());
         let replaced = replaced.filter(|member| is_there(&member.successor));
@@ -230,7 +234,7 @@ impl Requests<'_> {
 /// Whether it is worth while to propose something. Cheap: walks the partitions once.
 pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
     let mut amount = Amount::Nothing;
-    if requests.joins.iter().any(|request| requests.is_admissible(topology, request)) {
+    if requests.joins.iter().any(|join| requests.is_admissible(topology, &join.request)) {
         // Nodes that are started together ask to join together.
         amount = Amount::Some;
     }
@@ -278,8 +282,8 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
     for (id, state) in partitions(topology) {
         advance(&mut next.partitions[usize::from(id.0)], (id, state), requests, next.epoch);
     }
-    for request in requests.joins.iter().filter(|request| requests.is_admissible(topology, request)) {
-        come_back(&mut next, request);
+    for join in requests.joins.iter().filter(|join| requests.is_admissible(topology, &join.request)) {
+        come_back(&mut next, &join.request);
     }
     take_back(&mut next, topology, requests);
     let is_rezoned = assign(&mut next, topology, requests);
@@ -477,14 +481,14 @@ fn retire(topology: &mut Topology) {
 /// New members come in, all that ask at once. Returns whether any does.
 fn admit(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> bool {
     let mut is_grown = false;
-    for request in requests.joins {
+    for Join { request, zone } in requests.joins {
         if next.member_named(&request.name).is_some() || !requests.is_admissible(topology, request) {
             continue;
         }
         if next.members.len() >= MEMBER_COUNT_MAX || next.next_member == u16::MAX {
             break;
         }
-        next.members.push(request.member(MemberId(next.next_member)));
+        next.members.push(Member { zone: zone.clone(), ..request.member(MemberId(next.next_member)) });
         next.next_member += 1;
         is_grown = true;
     }

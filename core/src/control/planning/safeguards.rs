@@ -159,7 +159,7 @@ fn note_put_back(
     let (mut noted, epoch) = (Vec::new(), next.epoch);
     let store_of = |topology: &Topology, member| topology.member(member).map(|it| it.store);
     let told = requests.put_back.iter().map(|(member, start)| (*member, *start, false));
-    let returned = requests.joins.iter().filter_map(|join| {
+    let returned = requests.joins.iter().map(|join| &join.request).filter_map(|join| {
         let member = next.member_named(&join.name).filter(|member| member.store == join.store)?;
         Some((member.id, join.put_back?, true))
     });

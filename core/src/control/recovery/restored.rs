@@ -39,15 +39,15 @@ pub(crate) fn first_state(
     Ok(kept)
 }
 
-/// Fills in the name and the addresses if `kept` holds such a topology, and says whether it does.
+/// Fills in the name, the addresses and the zone if `kept` holds such a topology, and says whether it does.
 pub(crate) fn fill_in_name(kept: &mut Kept, config: &Config) -> bool {
     let bytes = kept[usize::from(SLOT_TOPOLOGY)].as_deref().unwrap_or_default();
     let Ok((mut topology, extension)) = Topology::decode_extended(&mut Reader::new(bytes)) else {
         return false;
     };
     let Some(me) = topology.members.first_mut().filter(|me| me.name.is_empty()) else { return false };
-    let Config { name, listen, admin, peer, .. } = config.clone();
-    (me.name, me.listen, me.admin, me.peer) = (name, listen, admin, peer);
+    let Config { name, listen, admin, peer, zone, .. } = config.clone();
+    (me.name, me.listen, me.admin, me.peer, me.zone) = (name, listen, admin, peer, zone);
     keep(kept, &topology, &extension);
     true
 }

@@ -250,6 +250,7 @@ impl World {
             listen: format!("{}/listen{}", address(index), node.moves),
             admin: format!("{}/admin", address(index)),
             peer: address(index),
+            zone: String::new(),
             start: node.start.clone(),
             entropy: node.store ^ node.life,
             newest_protocol: node.newest_protocol,

@@ -45,6 +45,7 @@ impl World {
             listen,
             admin,
             peer,
+            zone: host.zone.clone().unwrap_or_default(),
             start,
             entropy: host.entropy(),
             newest_protocol: host.release.start(host.store),

@@ -94,6 +94,7 @@ impl World {
             // The run fails if waiting does not help.
             Remedy::Wait
             | Remedy::AwaitCatchUp
+            | Remedy::AwaitSpread
             | Remedy::AwaitReturn(_)
             | Remedy::SeeAcceptLoss
             | Remedy::SeeStatus

@@ -1,0 +1,37 @@
+//! The problems of a cluster whose copies survive less than they could: they share a zone, or are too few.
+
+use super::{Code, Facts, Problem, Severity, listed};
+use crate::base::{MemberId, Order};
+use crate::node::remedy::Remedy;
+use crate::ring::{ClusterView, zones};
+use alloc::{format, vec::Vec};
+
+/// Partitions that are spread over fewer zones than there are. This node knows its own zone before the others do.
+pub(super) fn crowded_zones(view: &ClusterView, facts: &Facts) -> Option<Problem> {
+    let topology = &*view.topology;
+    let zone_of = |id: &MemberId| match &facts.pending_zone {
+        Some(zone) if *id == view.me => zone.as_str(),
+        _ => zones::zone_of(topology, *id),
+    };
+    let staying = topology.members.iter().filter(|member| !member.leaving);
+    let zone_count = zones::count(staying.map(|member| zone_of(&member.id)));
+    let (mut count, mut crowded) = (0, Vec::new());
+    for state in &topology.partitions {
+        let held = state.owners.iter().map(zone_of);
+        if zones::count(held.clone()) < zone_count.min(state.owners.len()) {
+            count += 1;
+            let is_shared = |zone: &&str| held.clone().filter(|it| zones::is_same_zone(it, zone)).count() > 1;
+            crowded.extend(held.clone().filter(is_shared));
+        }
+    }
+    crowded.order();
+    crowded.dedup();
+    let which = if crowded.len() == 1 { "zone" } else { "one of the zones" };
+    let message = format!(
+        "{count} of {} partitions are spread over fewer zones than they could be: the loss of {which} {} would \
+         take several copies at once",
+        topology.partitions.len(),
+        listed(&crowded),
+    );
+    (count > 0).then(|| Problem::new(Code::ZoneCrowded, Severity::Warning, message, Remedy::AwaitSpread))
+}
