@@ -313,14 +313,15 @@ impl Control {
         let mut departures = self.departures.requested(now);
         self.check_away(&mut departures);
         let current = self.current.as_ref()?;
-        self.keyspace_events.keep(|(epoch, _)| *epoch == current.topology.epoch);
+        self.settings.keep(|(epoch, _)| *epoch == current.topology.epoch);
+        let settings: Vec<_> = self.settings.requested(now).into_iter().map(|(_, setting)| setting).collect();
         let requests = Requests {
             joins: &self.admission.granted(now, &current.topology),
             departures: &departures,
             assignments: &self.assignments.requested(now),
             keyspaces: &self.keyspaces.requested(now),
             users: &self.users.requested(now),
-            keyspace_events: self.keyspace_events.requested(now).pop().map(|(_, classes)| classes),
+            settings: &settings,
             reports: &self.reports,
             adopted: &self.adopted(),
             dead_newcomers: self.joins.dead(),
@@ -357,12 +358,12 @@ impl Control {
                 && requests.assignments.is_empty()
                 && requests.keyspaces.is_empty()
                 && requests.users.is_empty()
-                && requests.keyspace_events.is_none()
+                && requests.settings.is_empty()
                 && requests.put_back.is_empty());
             // No other member knows of a change of users, a comparison, an inheritance or a fork, so this
             // node does not wait for its turn.
             let is_own = !requests.users.is_empty()
-                || requests.keyspace_events.is_some()
+                || !requests.settings.is_empty()
                 || requests.redundant.is_some()
                 || requests.inheritance.is_some()
                 || !requests.forked.is_empty();

@@ -4,6 +4,7 @@ use super::planning::assignment::Assignment;
 use super::planning::departure::Departure;
 use super::planning::keyspaces::KeyspaceRequest;
 use super::planning::protocol_gate::Greeted;
+use super::planning::setting::Setting;
 use super::planning::users::UsersRequest;
 use crate::base::{Epoch, MemberId, PartitionId};
 use crate::message::ControlMessage;
@@ -46,9 +47,9 @@ pub enum Input {
     AlterKeyspace(Epoch, KeyspaceRequest),
     /// An operator changes the users. To be repeated likewise; replaces this node's earlier request.
     SetUsers(UsersRequest),
-    /// A client sets the classes of keyspace events. To be repeated likewise. It holds only in that epoch, so
+    /// A client or an operator changes a setting. To be repeated likewise. It holds only in that epoch, so
     /// it undoes no later change.
-    SetKeyspaceEvents(Epoch, u16),
+    Set(Epoch, Setting),
     /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
     AcceptLoss,
     /// A shard of this node has written data.

@@ -52,6 +52,7 @@ pub use planning::departure::{Departure, DeparturePlan, Leave, Obstacle};
 pub use planning::keyspaces::{KEYSPACE_COUNT_MAX, KeyspaceRequest};
 pub use planning::newcomers::CALL_OFF_SECONDS;
 pub use planning::protocol_gate::Greeted;
+pub use planning::setting::Setting;
 pub use planning::users::UsersRequest;
 pub use recovery::first_start::FirstStart;
 pub use recovery::founding::{Founding, FoundingError};
@@ -114,7 +115,7 @@ pub struct Control {
     assignments: Repeated<Assignment>,
     keyspaces: Repeated<KeyspaceRequest>,
     users: Repeated<UsersRequest>,
-    keyspace_events: Repeated<(Epoch, u16)>,
+    settings: Repeated<(Epoch, Setting)>,
     /// Members that say that their folders were put back, each with the start in which it found that out.
     put_back: Repeated<(MemberId, u64)>,
     /// The members that have worked with such an old copy.
@@ -177,7 +178,7 @@ impl Control {
             assignments: Repeated::default(),
             keyspaces: Repeated::default(),
             users: Repeated::default(),
-            keyspace_events: Repeated::default(),
+            settings: Repeated::default(),
             put_back: Repeated::default(),
             misled: Repeated::default(),
             accepted_loss: Repeated::default(),
@@ -363,8 +364,8 @@ impl Control {
                 self.users.note(now, request, |_, _| true);
                 self.schedule.look_again(now);
             }
-            Input::SetKeyspaceEvents(epoch, classes) => {
-                self.keyspace_events.note(now, (epoch, classes), |_, _| true);
+            Input::Set(epoch, setting) => {
+                self.settings.note(now, (epoch, setting), |known, new| new.1.replaces(&known.1));
                 self.schedule.look_again(now);
             }
             Input::AcceptLoss => {

@@ -15,8 +15,8 @@ pub struct Candidate {
     pub is_sentinel: bool,
 }
 
-/// Returns the best candidate. Among equals that is the lowest member in a cluster that looks like one server, so that all
-/// nodes name the same. Otherwise it is this node, which spreads the load.
+/// Returns the best candidate. Those in the lead zones go first. Among equals that is the lowest member in a cluster that
+/// looks like one server, so that all nodes name the same. Otherwise it is this node, which spreads the load.
 pub fn choose_master(
     now: Now,
     view: &ClusterView,
@@ -24,7 +24,8 @@ pub fn choose_master(
     candidates: impl IntoIterator<Item = Candidate>,
 ) -> Option<MemberId> {
     let rank = |&Candidate { member, is_sentinel }: &Candidate| {
-        (is_clock_off(now, view, member), !is_sentinel, !is_one_server && member != view.me, member)
+        let is_far = !view.is_in_lead_zone(member);
+        (is_clock_off(now, view, member), !is_sentinel, is_far, !is_one_server && member != view.me, member)
     };
     candidates.into_iter().min_by_key(rank).map(|candidate| candidate.member)
 }
@@ -46,6 +47,7 @@ mod tests {
     use super::*;
     use crate::base::Micros;
     use crate::ring::fixture;
+    use alloc::sync::Arc;
     use alloc::vec::Vec;
 
     /// What each member names, if their clocks are so many seconds ahead. All serve, and the first ones have a Sentinel port.
@@ -71,6 +73,21 @@ mod tests {
             assert_eq!(named(&[off_s, off_s, 0, 0, 0], 5, true), [2; 5]);
             assert_eq!(named(&[off_s, 0, 0], 3, false), [1, 1, 2]);
             assert_eq!(named(&[0, 0, off_s], 3, false), [0, 1, 0]);
+        }
+    }
+
+    #[test]
+    fn a_node_in_a_lead_zone_is_named_while_it_serves() {
+        let mut view = ClusterView::plain(crate::ring::fixture::view(3, 3));
+        Arc::make_mut(&mut view.view.topology).members[2].zone = "near".into();
+        Arc::make_mut(&mut view.extension).lead_zones = ["near".into()].into();
+        let now = Now { mono: Micros(0), wall: Micros(0) };
+        for is_one_server in [true, false] {
+            let named = |count| {
+                let serving = (0..count).map(|id| Candidate { member: MemberId(id), is_sentinel: true });
+                choose_master(now, &view, is_one_server, serving)
+            };
+            assert_eq!([named(3), named(2)], [Some(MemberId(2)), Some(MemberId(0))]);
         }
     }
 

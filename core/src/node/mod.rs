@@ -70,6 +70,8 @@ pub enum Input {
     Assign(Assignment),
     /// An operator creates or alters a keyspace. To be repeated likewise.
     AlterKeyspace(control::KeyspaceRequest),
+    /// An operator changes a setting of the cluster. To be repeated likewise.
+    Set(control::Setting),
     /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
     AcceptLoss,
     /// See [`Shard::want_feed`].
@@ -172,6 +174,10 @@ impl Node {
             Input::AlterKeyspace(request) => {
                 let epoch = self.view().map(|view| view.topology.epoch).unwrap_or_default();
                 self.control.handle(now, control::Input::AlterKeyspace(epoch, request));
+            }
+            Input::Set(setting) => {
+                let epoch = self.view().map(|view| view.topology.epoch).unwrap_or_default();
+                self.control.handle(now, control::Input::Set(epoch, setting));
             }
             Input::AcceptLoss => self.control.handle(now, control::Input::AcceptLoss),
             Input::WantFeed => self.shards.iter_mut().for_each(|shard| shard.want_feed(now)),

@@ -4,6 +4,7 @@
 
 use super::extension::Extension;
 use super::view::{Liveness, View};
+use super::zones;
 use crate::base::{KeyspaceId, MemberId, Micros, Now, Order, PartitionId};
 use alloc::{string::String, sync::Arc, vec::Vec};
 use core::ops::Deref;
@@ -139,6 +140,12 @@ impl ClusterView {
     #[inline]
     pub fn is_learner(&self, partition: PartitionId) -> bool {
         self.extension.is_learning && self.partition(partition).is_some_and(|it| it.is_gained_by(self.me))
+    }
+
+    /// Whether a member is in one of the zones that should lead.
+    #[inline]
+    pub fn is_in_lead_zone(&self, id: MemberId) -> bool {
+        self.extension.lead_zones.iter().any(|zone| zone == zones::zone_of(&self.topology, id))
     }
 
     /// The members that vote on the next topology.

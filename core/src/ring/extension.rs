@@ -5,7 +5,8 @@
 //!
 //! ```text
 //!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
-//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┼ [settings] ┼ [learning u8] ┤
+//!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┼ [settings] ┼ [learning u8] ┼ [rest] ┤
+//!  rest:      ├ lead zones ┤    only behind the gate of protocol 7
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
@@ -14,7 +15,7 @@ use super::settings::Settings;
 use super::slot::partition_of_key;
 use super::topology::Topology;
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
-use alloc::vec::Vec;
+use alloc::{string::String, vec::Vec};
 
 /// The first peer protocol whose members read an [`Extension`].
 const EXTENSION_PROTOCOL: u16 = 4;
@@ -66,6 +67,8 @@ pub struct Extension {
     /// The members that partitions move to are still *learners*: they copy the journals, and no quorum of a
     /// journal counts on them.
     pub is_learning: bool,
+    /// Owners in these zones lead the journals while they are healthy. Sorted.
+    pub lead_zones: Vec<String>,
 }
 
 /// The cluster has taken note that a member runs on an old copy of its folder.
@@ -164,7 +167,8 @@ impl Extension {
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
         w.varint(self.recovered_epoch.0);
         // Members compare hashes of these bytes, so what format 2 has stored must encode as it did.
-        let has_settings = self.settings != Settings::default() || self.is_learning;
+        let has_rest = !self.lead_zones.is_empty();
+        let has_settings = self.settings != Settings::default() || self.is_learning || has_rest;
         let has_lists = has_settings || !self.voters.is_empty() || !self.ancestors.is_empty();
         if self.single != 0 || has_lists {
             w.u16(self.single);
@@ -185,13 +189,30 @@ impl Extension {
             }
             w.u64(self.recovered_hash);
         }
-        if self.is_learning {
+        if self.is_learning || has_rest {
             self.settings.encode_whole(w);
-            w.u8(1);
+            w.u8(u8::from(self.is_learning));
         } else if has_settings {
             self.settings.encode(w);
         }
+        if has_rest {
+            self.encode_rest(w);
+        }
     }
+
+    fn encode_rest(&self, w: &mut Writer<'_>) {
+        w.varint(self.lead_zones.len() as u64);
+        self.lead_zones.iter().for_each(|zone| w.bytes(zone.as_bytes()));
+    }
+
+    fn decode_rest(&mut self, r: &mut Reader<'_>) -> Result<(), DecodeError> {
+        for _ in 0..r.count(1)? {
+            let zone = core::str::from_utf8(r.bytes()?).map_err(|_| r.error("a zone in UTF-8"))?;
+            self.lead_zones.push(zone.into());
+        }
+        Ok(())
+    }
+
     pub(super) fn decode(r: &mut Reader<'_>) -> Result<Extension, DecodeError> {
         let mut extension = Extension { protocol: r.u16()?, ..Extension::default() };
         if !extension.is_in_force() {
@@ -242,6 +263,9 @@ impl Extension {
         if r.remaining() > 0 {
             extension.settings = Settings::decode(r)?;
             extension.is_learning = r.remaining() > 0 && r.u8()? != 0;
+        }
+        if r.remaining() > 0 {
+            extension.decode_rest(r)?;
         }
         Ok(extension)
     }

@@ -25,7 +25,8 @@
 //! at TIME drain NODE                     it is to leave: it hands over what it holds, and ends
 //! at TIME remove NODE                    it loses power for good, and the others take its place
 //! at TIME replace NODE NODE              the second takes the place of the first as soon as it has joined
-//! at TIME zone NODE NUMBER               it stands in that zone: copies are spread over zones
+//! at TIME zone NODE NUMBER               it stands in that zone: copies are spread over zones. A new node joins with it
+//! at TIME lead NODE NUMBER|none          that node is asked once that the owners in that zone lead
 //! at TIME load OPS                       clients ask so often a second; 0 rests
 //! at TIME put NODE KEY VALUE [seen=G] [w=N] [ttl=MS]   a guest asks that node; `seen` is the number of an earlier
 //! at TIME del NODE KEY [seen=G] [w=N]                  get whose context goes along; guests' requests are counted

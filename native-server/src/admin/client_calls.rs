@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
 use kvorum_core::base::Epoch;
-use kvorum_core::control::{Input, MemberSnapshot, UsersRequest};
+use kvorum_core::control::{Input, MemberSnapshot, Setting, UsersRequest};
 use kvorum_core::ring::{ClusterView, Liveness, View};
 use kvorum_core::value::EventClasses;
 use std::sync::Arc;
@@ -99,7 +99,7 @@ async fn set_events(admin: &Admin, classes: EventClasses) -> Result<(), CommandE
             }
             return Ok(());
         }
-        admin.shared.tell_control(Input::SetKeyspaceEvents(view.topology.epoch, classes.0));
+        admin.shared.tell_control(Input::Set(view.topology.epoch, Setting::KeyspaceEvents(classes.0)));
         sleep(LOOK_EVERY).await;
     }
     let message = "outcome unknown: too few voters have answered, and the change may still take effect";

@@ -13,6 +13,7 @@ mod departure;
 mod history;
 mod hot_keys;
 mod keyspaces;
+mod lead_zones;
 mod metrics;
 mod named_clients;
 mod problems;
@@ -214,6 +215,7 @@ fn router(admin: Admin) -> Router {
         .route("/copies/", get(copies::copies))
         .route("/departure", get(departure::plan::<DepartureQuery>).post(departure::begin::<DepartureQuery>))
         .route("/zone", get(departure::plan::<ZoneQuery>).post(departure::begin::<ZoneQuery>))
+        .route("/lead-zones", get(lead_zones::lead_zones).post(lead_zones::lead_zones))
         .route("/compaction", get(compaction::state).post(compaction::begin))
         .route("/clock", get(clock::plan).post(clock::confirm))
         .route("/subscribers", get(subscribers::subscribers))

@@ -83,6 +83,8 @@ struct Cluster {
     placement: &'static str,
     /// The tokens of each member; 0 with the balanced placement.
     tokens: u16,
+    /// The zones whose owners lead while they are healthy.
+    lead_zones: Vec<String>,
     /// The oldest peer protocol that a member may speak; `None` until a cluster of format 0 or 1 has switched to journals.
     protocol: Option<u16>,
     /// The members that the asked node has not heard say its newest protocol, while `protocol` is below that.
@@ -314,6 +316,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
         partition_count: topology.partition_count(),
         placement: view.extension.settings.placement.name(),
         tokens: view.extension.settings.placement.token_count(),
+        lead_zones: view.extension.lead_zones.clone(),
         protocol: view.extension.is_in_force().then_some(view.extension.protocol),
         protocol_waits_for: awaited.into_iter().map(name).collect(),
         keyspaces: topology.named_keyspaces().cloned().collect(),

@@ -197,6 +197,15 @@ impl Witnesses {
         })?;
         Ok(end)
     }
+
+    pub fn wait_until_decided(&self, path: &str) -> Result<(), String> {
+        self.follow(path, |_, state| Progress {
+            is_done: matches!(state, RequestState::Decided),
+            left: 0,
+            waits_for: String::new(),
+        })
+    }
+
     /// Waits until it is decided, and until no partition moves.
     pub fn wait_until_settled(&self, path: &str) -> Result<(), String> {
         self.follow(path, |status, state| Progress {

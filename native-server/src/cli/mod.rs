@@ -98,7 +98,7 @@ enum Command {
     Status(status::StatusOptions),
     /// Ask one node whether it is ready; exit status 1 if it is not
     Health(health::HealthOptions),
-    /// List, drain, remove or replace members, or set their zones
+    /// List, drain, remove or replace members, or set their zones and those that lead
     #[command(subcommand)]
     Node(node::NodeCommand),
     /// List, create or alter databases

@@ -50,6 +50,14 @@ pub enum NodeCommand {
         #[command(flatten)]
         ask: AskOptions,
     },
+    /// Keep the leaders of strong databases in these zones, near the programs; Sentinels prefer them too
+    LeadZone {
+        /// The zones, or `none` to prefer no zone
+        #[arg(required = true, value_name = "ZONE")]
+        zones: Vec<String>,
+        #[command(flatten)]
+        admin: AdminOptions,
+    },
 }
 
 /// Who leaves.
@@ -103,6 +111,7 @@ pub fn run(command: &NodeCommand) -> u8 {
         NodeCommand::ConfirmClock(ask) => (super::clock::confirm(ask), !ask.plan),
         NodeCommand::Replace { old, new, ask } => (replace(old, new, ask), !ask.plan),
         NodeCommand::Zone { name, zone, ask } => (set_zone(name, zone, ask), !ask.plan),
+        NodeCommand::LeadZone { zones, admin } => (set_lead_zones(zones, admin), true),
     };
     say(said, is_change)
 }
@@ -144,10 +153,14 @@ fn plan(witnesses: &Witnesses, path: &str, is_change: bool) -> Result<Plan, Stri
         }
         std::thread::sleep(LOOK_EVERY);
     };
+    known(answer)?.read()
+}
+
+fn known(answer: Answer) -> Result<Answer, String> {
     if answer.status == 404 && answer.code().is_none() {
         return Err("the node runs an older version of kvorum that does not support this command".into());
     }
-    answer.read()
+    Ok(answer)
 }
 
 fn leave(name: &str, how: &str, ask: &AskOptions) -> Result<String, String> {
@@ -222,6 +235,30 @@ fn set_zone(name: &str, zone: &str, ask: &AskOptions) -> Result<String, String> 
     confirm(ask, &plan, &what)?;
     witnesses.wait_until_settled(&format!("{path}&member={}", plan.member))?;
     Ok(stands)
+}
+
+/// It moves no data and can be taken back at once, so it asks nothing.
+fn set_lead_zones(zones: &[String], admin: &AdminOptions) -> Result<String, String> {
+    #[derive(Deserialize)]
+    struct Led {
+        partitions: u32,
+        partition_count: u32,
+    }
+
+    let zones = if zones == ["none"] { &[] } else { zones };
+    let pairs: Vec<String> =
+        zones.iter().map(|it| format!("zone={}", percent_encode(it.as_bytes()))).collect();
+    let path = format!("/lead-zones?{}", pairs.join("&"));
+    let witnesses = Witnesses::of(admin, "")?;
+    let Led { partitions, partition_count } = known(witnesses.ask(|client| client.get(&path))?)?.read()?;
+    witnesses.wait_until_decided(&path)?;
+    Ok(match zones {
+        [] => "no zone is preferred: the first owner of each partition leads it".into(),
+        _ => format!(
+            "owners in {} lead while they are healthy: {partitions} of {partition_count} partitions have one there",
+            zones.join(", ")
+        ),
+    })
 }
 
 fn moves(plan: &Plan) -> String {

@@ -54,6 +54,8 @@ pub struct Status {
     pub standalone: bool,
     #[serde(default)]
     tokens: u16,
+    #[serde(default)]
+    lead_zones: Vec<String>,
     /// What is wrong.
     #[serde(default)]
     pub problems: Vec<Reported>,
@@ -248,6 +250,9 @@ fn table(status: &Status) -> String {
     );
     if status.tokens > 0 {
         let _ = writeln!(text, "placement ring, tokens of each node: {}", status.tokens);
+    }
+    if !status.lead_zones.is_empty() {
+        let _ = writeln!(text, "lead zones: {}", status.lead_zones.join(", "));
     }
     let _ = writeln!(text, "hints waiting for their owners: {}", status.hints);
     let _ = writeln!(text, "{}", versions(status));

@@ -20,6 +20,7 @@ use super::learners;
 use super::newcomers::call_off;
 use super::reports::{Reports, Subject, holds};
 use super::safeguards::extend;
+use super::setting::Setting;
 use super::users::UsersRequest;
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId, Sabotage};
 use crate::message::JoinRequest;
@@ -41,8 +42,8 @@ pub(crate) struct Requests<'a> {
     pub keyspaces: &'a [KeyspaceRequest],
     /// What they ask of users.
     pub users: &'a [UsersRequest],
-    /// The classes of keyspace events that a client asks for.
-    pub keyspace_events: Option<u16>,
+    /// What they ask of the whole cluster.
+    pub settings: &'a [Setting],
     /// What shards have said.
     pub reports: &'a Reports,
     /// By member, sorted: the epoch that it is known to have adopted; `None` if it is Down.
@@ -262,7 +263,7 @@ pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
         |member: &Member| requests.can_be_whole(topology, member) || requests.is_back(topology, member);
     if topology.members.iter().any(is_settled)
         || requests.users.iter().any(|request| request.is_open(topology))
-        || requests.keyspace_events.is_some_and(|it| it != requests.extension.settings.keyspace_events)
+        || requests.settings.iter().any(|setting| setting.is_open(requests.extension))
         || requests.changes_extension(topology)
         || learners::can_promote(topology, requests)
         || requests.raise.is_some()
@@ -306,8 +307,9 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
     }
     retire(&mut next);
     learners::decide(&mut next, &mut extension, topology, requests);
-    extension.settings.keyspace_events =
-        requests.keyspace_events.unwrap_or(extension.settings.keyspace_events);
+    for setting in requests.settings.iter().filter(|setting| setting.is_open(requests.extension)) {
+        setting.apply(&mut extension);
+    }
     if fence::is_needed((topology, requests.extension), (&next, &extension)) {
         next.partitions.iter_mut().for_each(|state| state.since = next.epoch);
     }
@@ -548,7 +550,7 @@ mod tests {
                 assignments: &[],
                 keyspaces: &[],
                 users: &[],
-                keyspace_events: None,
+                settings: &[],
                 reports: &Reports::default(),
                 adopted: &adopted,
                 long_down,

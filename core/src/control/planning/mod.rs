@@ -3,7 +3,7 @@
 //! - `admission` says who may join, and `newcomers` calls off joins that cannot finish.
 //! - `learners` says when the new owners of a partition get their votes.
 //! - `departure` says who may leave, and `away` whether the others can do without a member's data.
-//! - `assignment`, `keyspaces` and `users` are requests of operators, which `repeated` keeps.
+//! - `assignment`, `keyspaces`, `setting` and `users` are requests of operators, which `repeated` keeps.
 //! - `reports` keeps what shards say, and `protocol_gate` whether all members speak the newest protocol.
 //! - `inheritance` has the settings that a recovered cluster must still take over.
 //! - `evolution` computes the next topology, `safeguards` its extension, and `voter_list` its voters.
@@ -25,5 +25,6 @@ pub mod repeated;
 pub mod reports;
 pub mod safeguards;
 pub mod schedule;
+pub mod setting;
 pub mod users;
 pub mod voter_list;

@@ -138,6 +138,7 @@ pub(crate) fn found(
         protocol: before.protocol.max(PROTOCOL),
         single: before.single,
         settings: before.settings.clone(),
+        lead_zones: before.lead_zones.clone(),
         ..Extension::default()
     };
     let starts = kept[usize::from(SLOT_STARTS)].as_deref().and_then(|bytes| Starts::decode(bytes).ok());

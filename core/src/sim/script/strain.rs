@@ -73,6 +73,8 @@ pub enum Strain {
     Size(NodeIndex, u32),
     /// The rest of the script waits until a node is ready, or until all that run are, and hear each other.
     Await(Option<NodeIndex>),
+    /// The operator asks a node once that the zone of that number leads, or none.
+    LeadZone(NodeIndex, Option<u8>),
 }
 
 /// A way of clients that random draws would seldom give.
@@ -131,6 +133,10 @@ impl Strain {
             ("size", [node, bytes]) => Strain::Size(parse_node(node)?, parse_bounded(bytes, u32::MAX)?),
             ("await", ["all"]) => Strain::Await(None),
             ("await", [node]) => Strain::Await(Some(parse_node(node)?)),
+            ("lead", [node, "none"]) => Strain::LeadZone(parse_node(node)?, None),
+            ("lead", [node, zone]) => {
+                Strain::LeadZone(parse_node(node)?, Some(parse_bounded(zone, u8::MAX)?))
+            }
             ("patient", []) => Strain::Patient,
             ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,
@@ -176,6 +182,8 @@ impl fmt::Display for Strain {
             Strain::Size(node, bytes) => write!(f, "size {node} {bytes}"),
             Strain::Await(None) => f.write_str("await all"),
             Strain::Await(Some(node)) => write!(f, "await {node}"),
+            Strain::LeadZone(node, None) => write!(f, "lead {node} none"),
+            Strain::LeadZone(node, Some(zone)) => write!(f, "lead {node} {zone}"),
             Strain::Patient => f.write_str("patient"),
             Strain::Listen => f.write_str("listen"),
             Strain::Single => f.write_str("single"),

@@ -152,6 +152,7 @@ impl World {
             Strain::Protocol(node, number) if let Some(host) = self.cluster.host(node) => {
                 host.release.is_older_installed = number == RELEASE_BEFORE
             }
+            Strain::LeadZone(node, zone) => self.ask_for_lead_zone(node, zone),
             Strain::Narrow(rate) => self.cluster.network.rate = rate,
 
             Strain::Progress(ms) if let Some(progress) = &mut self.checkers.progress => {

@@ -3,7 +3,7 @@
 
 use super::World;
 use crate::base::Micros;
-use crate::control::{Assigned, Assignment, Departure, Leave};
+use crate::control::{Assigned, Assignment, Departure, Leave, Setting};
 use crate::node::Input;
 use crate::ring::{Liveness, Topology};
 use crate::sim::cluster::{Event, Host, Leaving, Way};
@@ -30,6 +30,15 @@ impl World {
         if let Some(host) = self.cluster.host(node) {
             host.zone = Some(format!("z{zone}"));
             self.ask_for(node);
+        }
+    }
+
+    /// Runs `kvorum node lead-zone` at a node.
+    pub(super) fn ask_for_lead_zone(&mut self, at: NodeIndex, zone: Option<u8>) {
+        if self.cluster.host(at).is_some_and(|host| !host.is_paused && host.view().is_some()) {
+            let zones = zone.into_iter().map(|zone| format!("z{zone}")).collect();
+            self.handle(at, Input::Set(Setting::lead_zones(zones)));
+            self.drive(at);
         }
     }
 

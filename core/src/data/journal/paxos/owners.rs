@@ -117,7 +117,7 @@ pub fn is_answering(cx: &Context, id: JournalId, acceptor: MemberId) -> bool {
 
 /// Returns the healthiest owners that may lead, the preferred one first. All nodes ask the same one, so leaders
 /// rarely compete. A suspected owner is left out while another is up, for it may run a request and never say
-/// so.
+/// so. Among equals, those in the lead zones go first.
 pub fn candidates(cx: &Context, partition: PartitionId) -> Members {
     let (state, now) = (cx.partition(partition), cx.now().mono);
     let new = state.next.iter().filter(|it| !state.owners.contains(it) && !cx.view().extension.is_learning);
@@ -129,7 +129,9 @@ pub fn candidates(cx: &Context, partition: PartitionId) -> Members {
         }
         candidates.extend((health == best).then_some(owner));
     }
-    candidates.order_by_key(|it| (cx.peers.is_slow(*it, now), cx.peers.room(*it, now) == Room::Full));
+    candidates.order_by_key(|it| {
+        (cx.peers.is_slow(*it, now), cx.peers.room(*it, now) == Room::Full, !cx.view().is_in_lead_zone(*it))
+    });
     candidates
 }
 

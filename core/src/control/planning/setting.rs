@@ -1,0 +1,63 @@
+//! Settings of the whole cluster that operators and clients change.
+
+use super::departure::{self, Obstacle};
+use crate::base::Order;
+use crate::ring::{ClusterView, Extension, Liveness, zones};
+use alloc::{format, string::String, vec::Vec};
+
+/// The request that a setting has this value.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Setting {
+    /// See [`crate::ring::Settings::keyspace_events`].
+    KeyspaceEvents(u16),
+    /// See [`Extension::lead_zones`].
+    LeadZones(Vec<String>),
+}
+
+impl Setting {
+    /// Builds the request that these zones lead, or that none is preferred.
+    pub fn lead_zones(mut zones: Vec<String>) -> Setting {
+        zones.order();
+        zones.dedup();
+        Setting::LeadZones(zones)
+    }
+
+    /// Whether it is decided already.
+    pub fn is_done(&self, extension: &Extension) -> bool {
+        match self {
+            Setting::KeyspaceEvents(classes) => extension.settings.keyspace_events == *classes,
+            Setting::LeadZones(zones) => extension.lead_zones == *zones,
+        }
+    }
+
+    /// Says why it cannot be decided now, as far as this view shows.
+    pub fn obstacle(&self, view: &ClusterView) -> Option<Obstacle> {
+        let Setting::LeadZones(wanted) = self else { return None };
+        let members = &view.topology.members;
+        let is_there = |zone: &&String| members.iter().any(|it| zones::is_same_zone(&it.zone, zone));
+        if let Some(zone) = wanted.iter().find(|zone| !is_there(zone)) {
+            return departure::obstacle(format!("no member is in zone {zone:?}: see `kvorum node list`"));
+        }
+        if !view.allows_protocol_7() {
+            return departure::obstacle("lead zones need peer protocol 7: finish the upgrade".into());
+        }
+        departure::voters_obstacle(view, |id| view.liveness_of(id) == Liveness::Down)
+    }
+
+    /// Whether one request takes the place of the other.
+    pub(in crate::control) fn replaces(&self, other: &Setting) -> bool {
+        core::mem::discriminant(self) == core::mem::discriminant(other)
+    }
+
+    /// Whether it would change anything, and all members would understand that.
+    pub(super) fn is_open(&self, extension: &Extension) -> bool {
+        !self.is_done(extension) && (extension.allows_protocol_7() || !matches!(self, Setting::LeadZones(_)))
+    }
+
+    pub(super) fn apply(&self, extension: &mut Extension) {
+        match self {
+            Setting::KeyspaceEvents(classes) => extension.settings.keyspace_events = *classes,
+            Setting::LeadZones(zones) => extension.lead_zones.clone_from(zones),
+        }
+    }
+}
