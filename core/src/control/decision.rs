@@ -315,6 +315,7 @@ impl Control {
         let current = self.current.as_ref()?;
         self.settings.keep(|(epoch, _)| *epoch == current.topology.epoch);
         let settings: Vec<_> = self.settings.requested(now).into_iter().map(|(_, setting)| setting).collect();
+        let room = self.room.request(current);
         let requests = Requests {
             joins: &self.admission.granted(now, &current.topology),
             departures: &departures,
@@ -322,6 +323,7 @@ impl Control {
             keyspaces: &self.keyspaces.requested(now),
             users: &self.users.requested(now),
             settings: &settings,
+            room: room.as_ref(),
             reports: &self.reports,
             adopted: &self.adopted(),
             dead_newcomers: self.joins.dead(),
@@ -360,10 +362,11 @@ impl Control {
                 && requests.users.is_empty()
                 && requests.settings.is_empty()
                 && requests.put_back.is_empty());
-            // No other member knows of a change of users, a comparison, an inheritance or a fork, so this
-            // node does not wait for its turn.
+            // No other member knows of a change of users, a lack of room, a comparison, an inheritance or a
+            // fork, so this node does not wait for its turn.
             let is_own = !requests.users.is_empty()
                 || !requests.settings.is_empty()
+                || requests.room.is_some()
                 || requests.redundant.is_some()
                 || requests.inheritance.is_some()
                 || !requests.forked.is_empty();
@@ -666,7 +669,9 @@ impl Control {
         self.join_at = None;
         self.schedule = Schedule::default();
         self.schedule.look_again(now);
-        self.current = Some(Current { topology, extension, bytes, ancestry, me });
+        let current = Current { topology, extension, bytes, ancestry, me };
+        self.room.follow(before.as_ref(), &current);
+        self.current = Some(current);
     }
 
     /// Tells the members that a newer topology is in force, and sends it to the nodes that it admits.

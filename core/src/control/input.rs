@@ -8,7 +8,7 @@ use super::planning::setting::Setting;
 use super::planning::users::UsersRequest;
 use crate::base::{Epoch, MemberId, PartitionId};
 use crate::message::ControlMessage;
-use crate::ring::Report;
+use crate::ring::{Report, ShardUse};
 
 /// What happened.
 #[derive(Debug, Clone)]
@@ -69,6 +69,8 @@ pub enum Input {
         /// A bit for each group of partitions that it serves.
         groups: u16,
     },
+    /// A shard of this node says how full its disk is.
+    Disk(ShardUse),
     /// In the view of this epoch a shard waits to erase its data, and to be refilled.
     AwaitsRefill(Epoch),
     /// A journal of this partition has forked.

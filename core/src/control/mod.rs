@@ -63,7 +63,7 @@ pub use spread::Spread;
 use crate::base::{Bug, Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader};
 use crate::message::{ControlMessage, Header, JoinRequest, Word};
 use crate::register::{Answer, Proposal, Proposer};
-use crate::ring::{ClusterView, Folder, Liveness, Member, Report, Topology, View, fence};
+use crate::ring::{ClusterView, Disks, Folder, Liveness, Member, Report, Topology, View, fence};
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 use consensus::acceptor::TopologyAcceptor;
@@ -83,6 +83,7 @@ use planning::newcomers::Joins;
 use planning::protocol_gate::ProtocolGate;
 use planning::repeated::Repeated;
 use planning::reports::Reports;
+use planning::room::Room;
 use planning::schedule::Schedule;
 use recovery::conflicts::Conflicts;
 use recovery::folder_check::FolderCheck;
@@ -111,6 +112,7 @@ pub struct Control {
     admission: Admission,
     joins: Joins,
     learners: Learners,
+    room: Room,
     departures: Repeated<Departure>,
     assignments: Repeated<Assignment>,
     keyspaces: Repeated<KeyspaceRequest>,
@@ -174,6 +176,7 @@ impl Control {
             admission: Admission::new(random.fork("admission"), config.sabotage),
             joins: Default::default(),
             learners: Learners::default(),
+            room: Room::default(),
             departures: Repeated::default(),
             assignments: Repeated::default(),
             keyspaces: Repeated::default(),
@@ -379,6 +382,11 @@ impl Control {
                 self.away.on_refill_wish(now, epoch);
                 self.schedule.look_again(now);
             }
+            Input::Disk(report) => {
+                if self.current.as_ref().is_some_and(|current| self.room.on_shard(report, current)) {
+                    self.schedule.look_again(now);
+                }
+            }
             Input::Written => self.folder.on_written(),
             Input::Compared { number, group } => {
                 self.away.on_compared(number, group);
@@ -405,6 +413,11 @@ impl Control {
         self.view.as_ref()
     }
 
+    /// What is known of the members' disks.
+    pub fn disks(&self) -> &Arc<Disks> {
+        self.room.disks()
+    }
+
     /// Returns a picture for status pages.
     pub fn snapshot(&self) -> Snapshot {
         let topology = self.current.as_ref().map(|current| &current.topology);
@@ -425,7 +438,8 @@ impl Control {
             joining: self.admission.names().map(String::from).collect(),
             voters: self.current.as_ref().map_or_else(Vec::new, |it| it.extension.voters_of(&it.topology)),
             protocol_waits_for: self.gate.awaited().collect(),
-            moving_count: partitions().filter(|state| !state.next.is_empty()).count() as u32,
+            moving_count: self.current.as_ref().map_or(0, |it| it.extension.moving_count(&it.topology))
+                as u32,
             releasing_count: partitions().filter(|state| !state.releasing.is_empty()).count() as u32,
             refused: self.refused.clone(),
         }
@@ -565,6 +579,9 @@ impl Control {
                 let wall_ms = self.wall.as_millis();
                 self.out.say(from, Word::Clock { nonce, wall_ms });
                 self.out.say(from, Word::Ack { nonce });
+                if let Some(disk) = self.current.as_ref().and_then(|it| self.room.news_for(now, from, it)) {
+                    self.out.say(from, Word::Disk(disk));
+                }
             }
             Word::Clock { nonce, wall_ms } => {
                 self.detector.on_clock(self.time(now), from, nonce, wall_ms, &mut self.out)
@@ -611,6 +628,7 @@ impl Control {
             Word::PutBack { start, misled } => self.on_put_back(now, from, start, &misled),
             Word::AcceptLoss => self.accept_loss(now),
             Word::CaughtUp { epoch } => self.on_caught_up(now, from, epoch),
+            Word::Disk(disk) => self.room.on_member(from, disk),
         }
     }
 

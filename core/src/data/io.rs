@@ -7,7 +7,7 @@ use super::kept::{KeptDone, KeptWrite};
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex, VecMap};
 use crate::lsm;
 use crate::message::{DataMessage, OpId};
-use crate::ring::{ClusterView, Report};
+use crate::ring::{ClusterView, Report, ShardUse};
 use crate::storage::{Space, Storage};
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -260,6 +260,8 @@ pub enum ToControl {
     /// In the view of this epoch the shard waits to erase its data, and to be refilled. It says so again and
     /// again.
     AwaitsRefill(Epoch),
+    /// How full its disk is. It says so again and again.
+    Disk(ShardUse),
     /// A journal of this partition has forked.
     Forked {
         /// Which.

@@ -372,6 +372,12 @@ impl Db {
     pub fn uncompacted_bytes(&self) -> u64 {
         self.removal_bytes
     }
+
+    /// The bounds and the size of each table.
+    pub(crate) fn table_spans(&self) -> impl Iterator<Item = (&[u8], &[u8], u64)> {
+        self.version.tables().map(|table| (&table.from[..], &table.to[..], table.file_bytes))
+    }
+
     /// Bytes in tables and memtables.
     pub(crate) fn stored_bytes(&self) -> u64 {
         self.version.tables().map(|table| table.file_bytes).sum::<u64>() + self.unflushed_bytes()

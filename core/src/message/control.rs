@@ -6,7 +6,7 @@
 use super::data::{read_members, write_members};
 use super::{Ballot, Introduction};
 use crate::base::{DecodeError, Epoch, MemberId, Micros, PartitionId, Reader, Writer};
-use crate::ring::{Member, Report};
+use crate::ring::{DiskUse, Member, Report};
 use alloc::{boxed::Box, string::String, vec::Vec};
 use bytes::Bytes;
 
@@ -203,6 +203,8 @@ pub enum Word {
         /// Of the speaker's topology.
         epoch: Epoch,
     },
+    /// This is how full my disk is. Said now and then with the answer to a probe. Protocol 7.
+    Disk(DiskUse),
 }
 
 /// Who wants to become a member, or to come back as one.
@@ -414,6 +416,7 @@ impl Word {
             Word::PutBack { .. } => 27,
             Word::AcceptLoss => 28,
             Word::CaughtUp { .. } => 29,
+            Word::Disk(_) => 30,
         }
     }
     fn encode(&self, w: &mut Writer<'_>) {
@@ -477,6 +480,7 @@ impl Word {
                 }
             }
             Word::Joining(request) => request.encode(w),
+            Word::Disk(disk) => disk.encode(w),
             Word::Start { nonce, sent, mark } => {
                 w.u64(*nonce);
                 w.varint(sent.0);
@@ -544,6 +548,7 @@ impl Word {
             27 => Word::PutBack { start: r.u64()?, misled: read_members(r)? },
             28 => Word::AcceptLoss,
             29 => Word::CaughtUp { epoch: Epoch(r.varint()?) },
+            30 => Word::Disk(DiskUse::decode(r)?),
             _ => return Err(r.error("a known control message")),
         })
     }
@@ -621,7 +626,7 @@ mod tests {
     use super::*;
     use crate::base::Random;
     use crate::message::Expected;
-    use crate::ring::Ancestry;
+    use crate::ring::{Ancestry, DiskSpace};
 
     fn samples() -> Vec<ControlMessage> {
         let (epoch, ballot) = (Epoch(300), Ballot { round: 9, member: 2, nonce: u64::MAX });
@@ -688,6 +693,12 @@ mod tests {
             Word::PutBack { start: 5, misled: alloc::vec![MemberId(2)] },
             Word::AcceptLoss,
             Word::CaughtUp { epoch },
+            Word::Disk(DiskUse {
+                space: DiskSpace { total_bytes: 1 << 40, free_bytes: 9, floor_bytes: 8 },
+                usual_bytes: 7,
+                large: alloc::vec![(partition, 1 << 33)],
+                missing_bytes: Some(6),
+            }),
         ];
         let mut samples: Vec<ControlMessage> =
             words.into_iter().map(|word| ControlMessage::Said { header: header.clone(), word }).collect();

@@ -6,6 +6,7 @@
 mod catching_up;
 mod conflicts;
 mod copies;
+mod room;
 
 pub use catching_up::CATCHING_UP_SECONDS;
 
@@ -15,9 +16,9 @@ use crate::control::{CALL_OFF_SECONDS, Loss};
 use crate::data::{DiskReport, Standing};
 use crate::lsm::DiskState;
 use crate::quorum::{Electorate, Plan, Purpose};
-use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Folder, Liveness, Member, Mode, wall_offset_ms};
+use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Disks, Folder, Liveness, Member, Mode, wall_offset_ms};
 use alloc::string::{String, ToString};
-use alloc::{format, vec::Vec};
+use alloc::{format, sync::Arc, vec::Vec};
 use serde::Serialize;
 
 /// Garbage collection counts as held up once something deleted or expired has stayed for so long.
@@ -77,11 +78,13 @@ pub enum Code {
     ModeIgnored,
     /// Partitions are spread over fewer zones than they could be.
     ZoneCrowded,
+    /// Partitions cannot move to a member, because its disk lacks room.
+    MoveLacksRoom,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 21] = {
+    pub const ALL: [Code; 22] = {
         use Code::*;
         [
             NoMember,
@@ -105,6 +108,7 @@ impl Code {
             NoRoomToCatchUp,
             ModeIgnored,
             ZoneCrowded,
+            MoveLacksRoom,
         ]
     };
 
@@ -132,6 +136,7 @@ impl Code {
             Code::NoRoomToCatchUp => "no-room-to-catch-up",
             Code::ModeIgnored => "mode-ignored",
             Code::ZoneCrowded => "zone-crowded",
+            Code::MoveLacksRoom => "move-lacks-room",
         }
     }
 }
@@ -264,6 +269,8 @@ pub struct Facts {
     pub given_mode: Option<&'static str>,
     /// Its `--zone`, while the topology does not have that yet.
     pub pending_zone: Option<String>,
+    /// What it knows of the members' disks.
+    pub disks: Arc<Disks>,
 }
 
 /// The `--mode` with which a cluster was created.
@@ -295,6 +302,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
             list.of_members(view, facts);
             list.0.extend(catching_up::problem(view, facts));
             list.0.extend(copies::crowded_zones(view, facts));
+            list.0.extend(room::waiting_moves(view, facts));
             list.of_clocks(now, view, &facts.name);
             list.of_removal(now, view, facts);
             list.of_mode(view, facts);
@@ -342,7 +350,7 @@ impl List {
                     "the disk of {name} is full ({} MiB free): it refuses writes that add data",
                     free_bytes >> 20
                 ),
-                match view.is_some_and(|view| view.topology.is_receiving(view.me)) {
+                match view.is_some_and(|view| view.extension.is_gaining(&view.topology, view.me)) {
                     true => Remedy::MakeRoomOrDrain(name.clone()),
                     false => make_room,
                 },

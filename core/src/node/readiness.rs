@@ -38,7 +38,7 @@ pub fn why_unready(view: &ClusterView, links: Links, standing: &Standing) -> Opt
         Some(why) => Some(why),
         None if links.has_older_members => None,
         None if extension.newcomers.contains(&view.me)
-            && topology.is_receiving(view.me)
+            && extension.is_gaining(topology, view.me)
             && !awaits_unheard =>
         {
             Some(JOINING)

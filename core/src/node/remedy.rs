@@ -3,7 +3,7 @@
 //! The text of a problem's next step is made from this value. The simulator's operator matches on it, so new advice does
 //! not compile until it is simulated.
 
-use alloc::string::String;
+use alloc::{format, string::String};
 use core::fmt;
 
 /// The next step for one problem.
@@ -80,6 +80,15 @@ pub enum Remedy {
     DropModeOrMove,
     /// Stop no node of a crowded zone until the copies have moved.
     AwaitSpread,
+    /// Make room for the moves that wait for a member, or give them another receiver.
+    MakeRoomForMove {
+        /// The member.
+        name: String,
+        /// How much it lacks, if it has said so.
+        missing_mib: Option<u64>,
+        /// Its drain would end the wait.
+        may_drain: bool,
+    },
 }
 
 impl fmt::Display for Remedy {
@@ -198,6 +207,17 @@ impl fmt::Display for Remedy {
                 "stop no two nodes of such a zone until the copies have moved: `kvorum status` shows the \
                  progress, or what the move waits for"
             ),
+            Remedy::MakeRoomForMove { name, missing_mib, may_drain } => {
+                let amount = missing_mib.map_or_else(|| "space".into(), |mib| format!("about {mib} MiB"));
+                write!(
+                    f,
+                    "add a node, or free {amount} on {name}: delete keys, enlarge the disk or raise --disk-max"
+                )?;
+                match may_drain {
+                    true => write!(f, "; or run `kvorum node drain {name}`, which calls off the move to it"),
+                    false => Ok(()),
+                }
+            }
         }
     }
 }

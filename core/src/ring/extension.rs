@@ -6,7 +6,8 @@
 //! ```text
 //!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
 //!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┼ [settings] ┼ [learning u8] ┼ [rest] ┤
-//!  rest:      ├ lead zones ┤    only behind the gate of protocol 7
+//!  rest:      ├ lead zones ┼ waiting moves ┼ former copies u8 ┤    only behind the gate of protocol 7
+//!  waiting:   ├ partition u16 ┼ target ┼ receivers ┤
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
@@ -69,6 +70,22 @@ pub struct Extension {
     pub is_learning: bool,
     /// Owners in these zones lead the journals while they are healthy. Sorted.
     pub lead_zones: Vec<String>,
+    /// The moves that lack room, sorted by partition.
+    pub waiting: Vec<WaitingMove>,
+    /// The copies that each key had before members left, until it has as many again. Otherwise 0.
+    pub former_copies: u8,
+}
+
+/// A move that is put off, because some of the members that would gain the partition have no room for it. The partition's
+/// `next` leaves those out, so no quorum counts on them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WaitingMove {
+    /// Which partition.
+    pub partition: PartitionId,
+    /// The owners that it should have.
+    pub target: Vec<MemberId>,
+    /// Those of them that lack room.
+    pub receivers: Vec<MemberId>,
 }
 
 /// The cluster has taken note that a member runs on an old copy of its folder.
@@ -112,6 +129,30 @@ impl Extension {
             false => partition_of_key(key, partition_count),
         }
     }
+
+    /// The move of a partition, if it waits for room.
+    pub fn waiting_move(&self, partition: PartitionId) -> Option<&WaitingMove> {
+        self.waiting.binary_search_by_key(&partition, |it| it.partition).ok().map(|at| &self.waiting[at])
+    }
+
+    /// The partitions that wait for room on a member.
+    pub fn waiting_for(&self, member: MemberId) -> impl Iterator<Item = PartitionId> + '_ {
+        self.waiting.iter().filter(move |it| it.receivers.contains(&member)).map(|it| it.partition)
+    }
+
+    /// Whether any partition is moving to a member, or waits to.
+    pub fn is_gaining(&self, topology: &Topology, member: MemberId) -> bool {
+        topology.is_receiving(member) || self.waiting_for(member).next().is_some()
+    }
+
+    /// Counts the partitions that move, or wait to.
+    pub fn moving_count(&self, topology: &Topology) -> usize {
+        let is_only_waiting =
+            |it: &&WaitingMove| topology.partition(it.partition).is_some_and(|state| state.next.is_empty());
+        topology.partitions.iter().filter(|state| !state.next.is_empty()).count()
+            + self.waiting.iter().filter(is_only_waiting).count()
+    }
+
     /// Whether acknowledged writes of a partition may be lost, and nobody has accepted that.
     #[inline]
     pub fn is_at_risk(&self, partition: PartitionId) -> bool {
@@ -167,7 +208,7 @@ impl Extension {
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
         w.varint(self.recovered_epoch.0);
         // Members compare hashes of these bytes, so what format 2 has stored must encode as it did.
-        let has_rest = !self.lead_zones.is_empty();
+        let has_rest = !self.lead_zones.is_empty() || !self.waiting.is_empty() || self.former_copies > 0;
         let has_settings = self.settings != Settings::default() || self.is_learning || has_rest;
         let has_lists = has_settings || !self.voters.is_empty() || !self.ancestors.is_empty();
         if self.single != 0 || has_lists {
@@ -203,6 +244,15 @@ impl Extension {
     fn encode_rest(&self, w: &mut Writer<'_>) {
         w.varint(self.lead_zones.len() as u64);
         self.lead_zones.iter().for_each(|zone| w.bytes(zone.as_bytes()));
+        w.varint(self.waiting.len() as u64);
+        for WaitingMove { partition, target, receivers } in &self.waiting {
+            w.u16(partition.0);
+            for members in [target, receivers] {
+                w.varint(members.len() as u64);
+                members.iter().for_each(|member| w.u16(member.0));
+            }
+        }
+        w.u8(self.former_copies);
     }
 
     fn decode_rest(&mut self, r: &mut Reader<'_>) -> Result<(), DecodeError> {
@@ -210,6 +260,19 @@ impl Extension {
             let zone = core::str::from_utf8(r.bytes()?).map_err(|_| r.error("a zone in UTF-8"))?;
             self.lead_zones.push(zone.into());
         }
+        for _ in 0..r.count(4)? {
+            let (partition, mut target, mut receivers) = (PartitionId(r.u16()?), Vec::new(), Vec::new());
+            for members in [&mut target, &mut receivers] {
+                for _ in 0..r.count(2)? {
+                    members.push(MemberId(r.u16()?));
+                }
+            }
+            self.waiting.push(WaitingMove { partition, target, receivers });
+        }
+        if !self.waiting.is_sorted_by(|a, b| a.partition < b.partition) {
+            return Err(r.error("waiting moves in order"));
+        }
+        self.former_copies = r.u8()?;
         Ok(())
     }
 

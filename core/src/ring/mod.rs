@@ -2,8 +2,8 @@
 //!
 //! `ring` knows no values, no clocks and no sockets. A [`View`] carries liveness, but it is never judged here. Read
 //! `slot`, `topology` and `view` first; `claim` and `placement` then say how partitions are shared out.
-//! `placement`, `extension`, `settings`, `ancestry`, `fence`, `zones` and `cluster_view` are wiring between
-//! the control plane and the shards, and no part of the crate's stable interface.
+//! `placement`, `extension`, `settings`, `ancestry`, `fence`, `zones`, `disk_use` and `cluster_view` are wiring
+//! between the control plane and the shards, and no part of the crate's stable interface.
 
 mod slot;
 mod topology;
@@ -12,6 +12,7 @@ mod view;
 mod ancestry;
 mod claim;
 mod cluster_view;
+mod disk_use;
 mod extension;
 #[doc(hidden)]
 pub mod fence;
@@ -32,7 +33,9 @@ pub use cluster_view::{
     CLOCK_TOLERANCE_MS, ClusterView, Comparison, Conflict, ConflictKind, Folder, wall_offset_ms,
 };
 #[doc(hidden)]
-pub use extension::{Extension, PutBack};
+pub use disk_use::{DiskSpace, DiskUse, Disks, LARGE_COUNT_MAX, ShardUse, Stop};
+#[doc(hidden)]
+pub use extension::{Extension, PutBack, WaitingMove};
 #[doc(hidden)]
 pub use placement::{Placement, TOKEN_COUNT_DEFAULT, TOKEN_COUNT_MAX};
 pub use report::Report;

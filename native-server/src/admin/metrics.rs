@@ -189,7 +189,7 @@ fn cluster_lines(admin: &Admin, text: &mut Text) {
         text.line("kvorum_gossip_members", &[("state", &name)], &count);
     }
     let owned = topology.partitions.iter().filter(|state| state.owners.contains(&view.me)).count();
-    let moving = topology.partitions.iter().filter(|state| !state.next.is_empty()).count();
+    let moving = view.extension.moving_count(topology);
     let ratio = owned as f64 / topology.partitions.len().max(1) as f64;
     text.one("kvorum_ring_owned_ratio", "gauge", "Share of the partitions that this node holds.", &ratio);
     text.one(

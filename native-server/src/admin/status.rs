@@ -8,7 +8,7 @@ use super::usage::Usage;
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::Method;
-use kvorum_core::base::Format;
+use kvorum_core::base::{Format, PartitionId};
 use kvorum_core::data::Progress;
 use kvorum_core::message::Protocols;
 use kvorum_core::ring::{ClusterView, Liveness, Topology};
@@ -162,6 +162,9 @@ struct Partition {
     owners: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     next: Vec<String>,
+    /// The members that should get it, and lack the room.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    waits_for: Vec<String>,
     roots: BTreeMap<String, String>,
 }
 
@@ -268,7 +271,10 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             Some((owner.clone(), root.clone()))
         };
         let roots = owners.iter().filter_map(root).collect();
-        Partition { id: index as u16, next: state.next.iter().map(|id| name(*id)).collect(), roots, owners }
+        let waiting = view.extension.waiting_move(PartitionId(index as u16));
+        let waits_for = waiting.iter().flat_map(|it| &it.receivers).map(|id| name(*id)).collect();
+        let next = state.next.iter().map(|id| name(*id)).collect();
+        Partition { id: index as u16, next, waits_for, roots, owners }
     };
     let node = |member: &kvorum_core::ring::Member| {
         let answer = answers.get(&member.name);
@@ -332,12 +338,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
         standalone: view.extension.settings.standalone,
         nodes: topology.members.iter().map(node).collect(),
         problems: problems::merge(current.flat_map(|local| &local.problems)),
-        moving: topology
-            .partitions
-            .iter()
-            .filter(|state| !state.next.is_empty())
-            .count()
-            .max(view.extension.merging.len()),
+        moving: view.extension.moving_count(topology).max(view.extension.merging.len()),
         partitions: topology.partitions.iter().filter(|_| !is_brief).enumerate().map(partition).collect(),
         hints: answers.values().map(|local| local.hints).sum(),
         keys: answers.values().map(|local| local.keys).sum(),

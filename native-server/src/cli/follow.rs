@@ -136,7 +136,10 @@ impl Witnesses {
                 }
                 let holds_up = |code: &str| {
                     progress.left > 0
-                        && matches!(code, "loss-not-accepted" | "disk-full" | "no-room-to-catch-up")
+                        && matches!(
+                            code,
+                            "loss-not-accepted" | "disk-full" | "no-room-to-catch-up" | "move-lacks-room"
+                        )
                 };
                 waits_for = match status.problems.iter().find(|problem| holds_up(&problem.code)) {
                     Some(problem) if progress.waits_for.is_empty() => {

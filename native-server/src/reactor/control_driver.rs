@@ -1,5 +1,6 @@
 //! Drives the control plane of the node, on data thread 0. This part owns the machine. In the node's shared state it changes the
-//! users, the stage, and the flags for a discarded or outdated store; the thread routes all its other outputs.
+//! users, the stage, the sizes of disks, and the flags for a discarded or outdated store; the thread routes all its
+//! other outputs.
 
 use super::context::Context;
 use super::notices::{JoinNotices, log_notice, refused_by_cluster};
@@ -70,6 +71,7 @@ impl ControlDriver {
         if let Some(topology) = self.control.unstored() {
             shared.set_users(topology);
         }
+        shared.set_disks(self.control.disks());
         shared.is_uncalled.store(self.control.is_uncalled(), Ordering::Relaxed);
         let is_behind = self.control.is_behind();
         if shared.is_behind.swap(is_behind, Ordering::Relaxed) != is_behind {

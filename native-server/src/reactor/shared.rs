@@ -13,7 +13,7 @@ use crate::peer::{AddressBook, Greeting, Reach};
 use crate::pubsub::Address;
 use kvorum_core::data::Throttle;
 use kvorum_core::data::{Counters, Refusal, Standing};
-use kvorum_core::ring::{ClusterView, Topology};
+use kvorum_core::ring::{ClusterView, Disks, Topology};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
@@ -124,6 +124,7 @@ pub struct Shared {
     is_listened_to: AtomicBool,
     view: RwLock<Option<Arc<ClusterView>>>,
     view_version: AtomicU64,
+    disks: Mutex<Arc<Disks>>,
     /// The epoch of the topology whose users are in force. It may be ahead of the view's.
     users_epoch: AtomicU64,
     /// This node cannot store the newest topology.
@@ -188,6 +189,7 @@ impl Shared {
             users_epoch: AtomicU64::new(0),
             is_behind: AtomicBool::new(false),
             is_uncalled: AtomicBool::new(false),
+            disks: Mutex::default(),
             is_zone_pending: AtomicBool::new(false),
             stage: AtomicU8::new(0),
             fatal: Mutex::new(None),
@@ -233,6 +235,16 @@ impl Shared {
             self.events.push(words);
         }
     }
+
+    /// What the control plane knows of the members' disks.
+    pub fn disks(&self) -> Arc<Disks> {
+        self.disks.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set_disks(&self, disks: &Arc<Disks>) {
+        self.disks.lock().unwrap_or_else(PoisonError::into_inner).clone_from(disks);
+    }
+
     /// Counts views; another number means another view.
     #[inline]
     pub fn view_version(&self) -> u64 {

@@ -63,6 +63,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("no-room-to-catch-up", "critical", "KvorumCriticalProblem"),
     ("mode-ignored", "warning", "KvorumProblem"),
     ("zone-crowded", "warning", "KvorumProblem"),
+    ("move-lacks-room", "warning", "KvorumProblem"),
 ];
 
 /// The first scrape that contains all these texts, with the series `up` that Prometheus adds.

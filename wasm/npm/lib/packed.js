@@ -29,6 +29,7 @@ export const MESSAGE_KINDS = Object.freeze({
   27: "PutBack",
   28: "AcceptLoss",
   29: "CaughtUp",
+  30: "Disk",
   257: "Write",
   258: "WriteAnswer",
   259: "Read",

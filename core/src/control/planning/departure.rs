@@ -1,7 +1,7 @@
 //! Leaving: whether a member may leave its cluster now, and what follows for the others. Operators see that before
 //! anything moves, and the next topology is computed by the same rules.
 
-use super::evolution::seats;
+use super::moves::seats;
 use crate::base::{KeyspaceId, MemberId};
 use crate::ring::{ClusterView, Liveness, Member, Topology};
 use alloc::{format, string::String};

@@ -4,7 +4,8 @@
 //! Stable(old) ── join ──▶ Joint(old, next) ── all ready ──▶ Stable(next), old releasing ── handed over ──▶ Stable(next)
 //! ```
 //!
-//! The journals of a partition have a stage before the joint one, in which its new owners are `learners`.
+//! The journals of a partition have a stage before the joint one, in which its new owners are `learners`. A move that
+//! lacks room is `waiting`.
 //!
 //! A member that leaves goes the same way: its partitions move to others. One that hands over itself (`drain`) is
 //! *releasing* every partition, for it may hold hints of any. Once no partition names it, it is a member no more.
@@ -17,14 +18,16 @@ use super::departure::{Departure, Leave, loss_obstacle};
 use super::inheritance::Inheritance;
 use super::keyspaces::KeyspaceRequest;
 use super::learners;
+use super::moves::reclaim;
 use super::newcomers::call_off;
 use super::reports::{Reports, Subject, holds};
 use super::safeguards::extend;
 use super::setting::Setting;
 use super::users::UsersRequest;
+use super::waiting::{self, RoomRequest, Wish};
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::{Extension, Former, Member, PartitionState, Placement, Topology, fence};
+use crate::ring::{Extension, Former, Member, PartitionState, Topology, fence};
 use alloc::vec::Vec;
 
 /// Most members of a cluster.
@@ -44,6 +47,8 @@ pub(crate) struct Requests<'a> {
     pub users: &'a [UsersRequest],
     /// What they ask of the whole cluster.
     pub settings: &'a [Setting],
+    /// What this node asks of the moves to it, because of its disk.
+    pub room: Option<&'a RoomRequest>,
     /// What shards have said.
     pub reports: &'a Reports,
     /// By member, sorted: the epoch that it is known to have adopted; `None` if it is Down.
@@ -131,7 +136,7 @@ impl Requests<'_> {
         }
         if self.sabotage.is(Bug::JoinerCannotDrain)
             && departure.how == Leave::Drain
-            && topology.is_receiving(departure.member)
+            && self.extension.is_gaining(topology, departure.member)
         {
             return false;
         }
@@ -190,6 +195,12 @@ impl Requests<'_> {
         refilling.any(|member| self.extension.has_asked_for_refill(topology, member.id))
     }
 
+    /// The request about room, if it can be decided now.
+    fn open_room_request(&self, topology: &Topology) -> Option<&RoomRequest> {
+        let is_early = |request: &RoomRequest| request.wish != Wish::Wait && self.awaits_refill(topology);
+        self.room.filter(|request| request.is_open(topology, self.extension) && !is_early(request))
+    }
+
     /// Whether this can be decided now.
     fn can_assign(&self, topology: &Topology, assignment: &Assignment) -> bool {
         let is_early = matches!(assignment.what, Assigned::Zone(_)) && self.awaits_refill(topology);
@@ -224,7 +235,7 @@ impl Requests<'_> {
             None => {
                 topology.members.len() < MEMBER_COUNT_MAX
                     && topology.next_member < u16::MAX
-                    && (self.extension.is_learning || topology.partitions.iter().all(|it| it.next.is_empty()))
+                    && (self.extension.is_learning || !waiting::is_moving(topology))
                     && !self.awaits_refill(topology)
                     && !self.is_early(topology, request)
             }
@@ -242,6 +253,7 @@ pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
     if requests.leavers(topology).iter().any(|departure| requests.may_leave(topology, departure))
         || !requests.called_off(topology).is_empty()
         || requests.changes_voters(topology)
+        || requests.open_room_request(topology).is_some()
         || requests.assignments.iter().any(|assignment| requests.can_assign(topology, assignment))
         || requests.keyspaces.iter().any(|request| requests.can_alter_keyspace(topology, request))
     {
@@ -303,7 +315,14 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
     let is_accepted = requests.accepts_loss || requests.departures.iter().any(is_forced);
     let mut extension = extend(&mut next, topology, requests, is_accepted);
     if is_rezoned || is_smaller || is_grown {
-        reclaim(&mut next, extension.settings.placement);
+        reclaim(&mut next, &mut extension);
+    } else {
+        if let Some(request) = requests.open_room_request(topology) {
+            request.apply(&mut next, &mut extension.waiting);
+        }
+        if !extension.waiting.is_empty() && waiting::is_moving(topology) && !waiting::is_moving(&next) {
+            waiting::claim_again(&mut next, &mut extension);
+        }
     }
     retire(&mut next);
     learners::decide(&mut next, &mut extension, topology, requests);
@@ -313,7 +332,7 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
     if fence::is_needed((topology, requests.extension), (&next, &extension)) {
         next.partitions.iter_mut().for_each(|state| state.since = next.epoch);
     }
-    extension.newcomers = requests.next_newcomers(&next, topology);
+    extension.newcomers = requests.next_newcomers((&next, &extension), topology);
     extension.voters = requests.next_voters(&next, &extension.newcomers);
     let is_changed = next.members != topology.members
         || next.partitions != topology.partitions
@@ -497,42 +516,6 @@ fn admit(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> b
     is_grown
 }
 
-/// Shares the partitions out among the members that stay: they begin to move. A move that is under way goes on, unless one
-/// of its owners to be leaves. Then the claim starts from the present owners, which have the data.
-fn reclaim(topology: &mut Topology, placement: Placement) {
-    let claimed = placement.place(&seats(topology), topology);
-    let epoch = topology.epoch;
-    for (state, owners) in topology.partitions.iter_mut().zip(claimed.owners) {
-        let is_same =
-            |set: &[MemberId]| owners.len() == set.len() && owners.iter().all(|id| set.contains(id));
-        if owners == state.to_be() || (!state.next.is_empty() && is_same(&state.next)) {
-            continue;
-        }
-        state.ready.clear();
-        if is_same(&state.owners) {
-            // Only their order changes, or a move is called off: nothing has to move.
-            state.next.clear();
-            state.owners = owners;
-        } else {
-            state.releasing.retain(|id| !owners.contains(id));
-            state.next = owners;
-        }
-        state.since = epoch;
-    }
-}
-
-/// The owners of each partition from which a claim starts.
-pub(super) fn seats(topology: &Topology) -> Vec<Vec<MemberId>> {
-    let leaves = |id: &MemberId| {
-        topology.member(*id).is_some_and(|member| member.leaving && member.successor.is_empty())
-    };
-    let seats = |state: &PartitionState| {
-        let is_called_off = state.next.iter().any(|id| leaves(id) && !state.owners.contains(id));
-        if is_called_off { state.owners.clone() } else { state.to_be().to_vec() }
-    };
-    topology.partitions.iter().map(seats).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -551,6 +534,7 @@ mod tests {
                 keyspaces: &[],
                 users: &[],
                 settings: &[],
+                room: None,
                 reports: &Reports::default(),
                 adopted: &adopted,
                 long_down,

@@ -5,6 +5,7 @@
 //! - `departure` says who may leave, and `away` whether the others can do without a member's data.
 //! - `assignment`, `keyspaces`, `setting` and `users` are requests of operators, which `repeated` keeps.
 //! - `reports` keeps what shards say, and `protocol_gate` whether all members speak the newest protocol.
+//! - `moves` turns a claim into moves. `room` knows the members' disks, and `waiting` puts off the moves that do not fit.
 //! - `inheritance` has the settings that a recovered cluster must still take over.
 //! - `evolution` computes the next topology, `safeguards` its extension, and `voter_list` its voters.
 //! - `schedule` says when this node proposes it.
@@ -19,12 +20,15 @@ pub mod evolution;
 pub mod inheritance;
 pub mod keyspaces;
 pub mod learners;
+pub mod moves;
 pub mod newcomers;
 pub mod protocol_gate;
 pub mod repeated;
 pub mod reports;
+pub mod room;
 pub mod safeguards;
 pub mod schedule;
 pub mod setting;
 pub mod users;
 pub mod voter_list;
+pub mod waiting;

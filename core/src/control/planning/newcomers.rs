@@ -11,7 +11,7 @@ use crate::control::consensus::decided::Current;
 use crate::control::detection::suspicions::Suspicions;
 use crate::control::outbox::Outbox;
 use crate::control::output::Notice;
-use crate::ring::{Liveness, Member, Topology};
+use crate::ring::{Extension, Liveness, Member, Topology};
 use alloc::{format, string::String, vec::Vec};
 
 /// A join is called off when its newcomer has been down for so many seconds.
@@ -86,7 +86,7 @@ pub(crate) fn explain_call_off(current: Option<&Current>, reason: String) -> Str
 impl Requests<'_> {
     /// The dead newcomers that hold up a move, if the others can do without them.
     pub(super) fn called_off(&self, topology: &Topology) -> Vec<MemberId> {
-        let holds_up = |id: &MemberId| topology.is_receiving(*id) && !topology.is_owner(*id);
+        let holds_up = |id: &MemberId| self.extension.is_gaining(topology, *id) && !topology.is_owner(*id);
         let dead = self.dead_newcomers.iter().copied().filter(holds_up);
         dead.filter(|_| self.can_spare_newcomers(topology) && !self.sabotage.is(Bug::JoinNeverCalledOff))
             .collect()
@@ -109,9 +109,14 @@ impl Requests<'_> {
 
     /// The newcomers of `next`, which follows `topology`. On a ring a member may get no partition at all. Its join
     /// is then complete.
-    pub(super) fn next_newcomers(&self, next: &Topology, topology: &Topology) -> Vec<MemberId> {
+    pub(super) fn next_newcomers(
+        &self,
+        (next, extension): (&Topology, &Extension),
+        topology: &Topology,
+    ) -> Vec<MemberId> {
         let is_new = |id: &MemberId| topology.member(*id).is_none() || self.extension.newcomers.contains(id);
-        let is_joining = |it: &&Member| !next.is_owner(it.id) && (it.leaving || next.is_receiving(it.id));
+        let is_joining =
+            |it: &&Member| !next.is_owner(it.id) && (it.leaving || extension.is_gaining(next, it.id));
         next.members.iter().filter(|it| is_new(&it.id)).filter(is_joining).map(|member| member.id).collect()
     }
 }

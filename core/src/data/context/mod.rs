@@ -85,7 +85,7 @@ pub struct Context {
     pub peers: Peers,
     /// Parts ask it about the health of peers. They send through [`Context::send_journal`].
     pub transport: Transport,
-    /// Only `repair` changes it.
+    /// What this node lacks.
     pub status: PartitionStatus,
     /// For the store and the shard. Parts send and reply.
     pub out: Outbox,

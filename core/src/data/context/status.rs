@@ -1,8 +1,9 @@
 //! What `repair`, `gc` and `journal` publish for the other parts: of which partitions this node's data is not to be trusted yet.
 
 use super::Context;
-use crate::base::{Epoch, PartitionId, VecMap, VecSet};
+use crate::base::{Epoch, KeyspaceId, Micros, PartitionId, VecMap, VecSet};
 use crate::data::store::group_of;
+use crate::ring::Stop;
 use crate::version::Hlc;
 
 #[derive(Debug, Clone, Default)]
@@ -21,6 +22,8 @@ pub struct PartitionStatus {
     pub redundant_groups: u16,
     /// The topology has had this node refilled since its start.
     pub was_refilled: bool,
+    /// The page of a move for which the disk has no room, and since when.
+    pub stop: Option<(Stop, Micros)>,
 }
 
 impl PartitionStatus {
@@ -40,6 +43,27 @@ impl PartitionStatus {
 }
 
 impl Context {
+    /// Whether a page of so many bytes may be stored, or with 0 be asked for. The pages of a partition that moves here must leave
+    /// room for clients. Once one has not fitted, none is asked for until that one would. `journal` is the keyspace of the page,
+    /// if it is strong.
+    pub fn has_room_for_page(
+        &mut self,
+        partition: PartitionId,
+        journal: Option<KeyspaceId>,
+        bytes: u64,
+    ) -> bool {
+        let is_gained = self.partition(partition).is_gained_by(self.me());
+        let Some(space) = self.store.space_for_moves().filter(|_| is_gained) else { return true };
+        let (stop, since) = match self.status.stop {
+            Some((earlier, since)) if earlier.page_bytes >= bytes => (earlier, since),
+            _ => (Stop { partition, page_bytes: bytes, journal }, self.now().mono),
+        };
+        let has_room = space.free_bytes >= space.floor_bytes + stop.page_bytes
+            && !self.store.lacks_space_for(stop.page_bytes);
+        self.status.stop = (!has_room).then_some((stop, since));
+        has_room
+    }
+
     /// Whether this node, new to a partition, cannot tell yet which writes are too old for it.
     pub fn is_new_to(&self, partition: PartitionId) -> bool {
         self.config.collect_after.is_some()

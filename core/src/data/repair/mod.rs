@@ -2,7 +2,7 @@
 //!
 //! - `handoff` delivers hints, and `catch_up` waits for those that others keep for this node.
 //! - `transfer` fetches the partitions that this node gains or has lost, and `release` deletes what it must not keep.
-//! - `meter` times those transfers, together with the journals that catch up.
+//! - `meter` times those transfers, together with the journals that catch up. `room` reports how they fit the disk.
 //! - `anti_entropy` compares Merkle trees with the other owners. Read repair is part of a get.
 //!
 //! Each has its own state. Only repair changes [`Context::status`], by which the other parts know what this node lacks.
@@ -12,6 +12,7 @@ mod catch_up;
 mod handoff;
 mod meter;
 mod release;
+mod room;
 mod transfer;
 
 pub use anti_entropy::AntiEntropy;
@@ -27,6 +28,7 @@ use crate::ring::ClusterView;
 use catch_up::CatchUp;
 use handoff::Handoff;
 use meter::Meter;
+use room::RoomReports;
 use transfer::Transfer;
 
 #[derive(Debug, Clone)]
@@ -36,6 +38,7 @@ pub struct Repair {
     transfer: Transfer,
     anti_entropy: AntiEntropy,
     meter: Meter,
+    room: RoomReports,
 }
 
 impl Repair {
@@ -46,6 +49,7 @@ impl Repair {
             transfer: Transfer::new(),
             anti_entropy: AntiEntropy::new(),
             meter: Meter::default(),
+            room: RoomReports::default(),
         }
     }
     pub fn part(&mut self, id: PartId) -> &mut dyn Part {
@@ -89,6 +93,7 @@ impl Repair {
     pub fn on_topology(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
         release::empty_if_void(cx);
         self.transfer.on_topology(cx, old);
+        self.room.on_topology(cx);
     }
     pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
         self.catch_up.on_view(cx, old);
@@ -110,6 +115,7 @@ impl Repair {
         if !cx.status.is_void {
             self.transfer.tick(cx, journals);
         }
+        self.room.tick(cx);
         self.meter.tick(cx.now().mono, Progress::sum(journals.progress(), self.transfer.progress()));
     }
 

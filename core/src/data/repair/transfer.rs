@@ -6,6 +6,7 @@
 //! cells of branches whose sums differ. Then it takes over the votes of the same owners in the partition's journals.
 //!
 //! A move waits while the new owners are learners, and begins in full once they vote. Their journals are there by then.
+//! It stops before it takes the room of clients (`room.rs`).
 //!
 //! After `kvorum recover --keep`, or when old copies are accepted as they are, nobody knows who holds what. Each owner of such
 //! a *merging* partition merges it from all members.
@@ -81,6 +82,10 @@ struct Want {
     pulling: Option<OpId>,
     /// The owner that was tried last, so that another one is next.
     tried: Option<MemberId>,
+    /// Where the page of that pull begins.
+    position: Position,
+    /// The owner and the page at which it goes on, once there is room.
+    stopped_at: Option<(MemberId, Position)>,
     /// The cells of enough owners are merged, and their votes are being taken over.
     is_inheriting: bool,
     /// Enough owners are merged, and the log is being synced.
@@ -284,7 +289,7 @@ impl Transfer {
     fn want(&mut self, partition: PartitionId) -> &mut Want {
         self.wanted.get_mut(&partition).expect("only wanted partitions are pulled")
     }
-    /// Begins to merge from the next owner; `false` if none is needed, or none can be reached.
+    /// Begins to merge from the next owner; `false` if none is needed, none can be reached, or there is no room.
     fn pull_next(&mut self, cx: &mut Context, partition: PartitionId) -> bool {
         let (view, state, want) = (cx.view(), cx.partition(partition), self.want(partition));
         let (mut sources, enough) = sources(view, partition, state);
@@ -298,16 +303,23 @@ impl Transfer {
         }
         sources.order_by_key(|source| !is_needed(view, state, *source));
         sources.retain(|source| can_be_asked(view, *source));
-        let Some(&source) = sources.iter().find(|source| Some(**source) != want.tried).or(sources.first())
-        else {
-            return false;
+        let (source, from) = match want.stopped_at.filter(|(source, _)| sources.contains(source)) {
+            Some(stopped_at) => stopped_at,
+            None => match sources.iter().find(|source| Some(**source) != want.tried).or(sources.first()) {
+                Some(source) => (*source, Position::default()),
+                None => return false,
+            },
         };
-        self.pull(cx, partition, source, Position::default());
+        if !cx.has_room_for_page(partition, None, 0) {
+            return false;
+        }
+        self.pull(cx, partition, source, from);
         true
     }
     fn pull(&mut self, cx: &mut Context, partition: PartitionId, source: MemberId, from: Position) {
         let (op, want) = (cx.op_id(), self.want(partition));
         (want.pulling, want.tried) = (Some(op), Some(source));
+        (want.position, want.stopped_at) = (from, None);
         let (pull, held) = (Pull { op, epoch: want.began, from }, held_sums(cx, partition));
         self.pulls.insert(op, (partition, source));
         cx.arm_timeout(PART, op, PULL_TIMEOUT);
@@ -333,8 +345,13 @@ impl Transfer {
             return;
         }
         cx.counters.transferred_cells += cells.len() as u64;
-        self.want(partition).pulled_bytes +=
-            cells.iter().map(|it| (it.key.len() + it.cell.len()) as u64).sum::<u64>();
+        let (want, bytes) = (self.want(partition), cells.iter().map(|it| it.key.len() + it.cell.len()));
+        let bytes = bytes.sum::<usize>() as u64;
+        if bytes > 0 && !cx.has_room_for_page(partition, None, bytes) {
+            want.stopped_at = Some((source, want.position));
+            return;
+        }
+        want.pulled_bytes += bytes;
         cx.trace_event(
             Kind::TransferPage,
             &[u32::from(partition.0), u32::from(source.0), cells.len() as u32],
@@ -367,8 +384,8 @@ impl Transfer {
         let is_refused = ack.is_some_and(|ack| matches!(ack.answer, WriteAnswer::Refused(_)));
         if is_refused && let Some(want) = place_of(cell_key).and_then(|at| self.wanted.get_mut(&at.partition))
         {
-            (want.done, want.pulling, want.is_inheriting, want.is_syncing) =
-                (Members::new(), None, false, false);
+            (want.done, want.pulling, want.stopped_at) = (Members::new(), None, None);
+            (want.is_inheriting, want.is_syncing) = (false, false);
         }
         !is_refused
     }

@@ -8,6 +8,7 @@
 //! - `journal` is what an owner holds of a strong keyspace's partition. `steps` changes that, and `copies` copies it.
 //! - `reads`, `page` and `durable` queue those who wait for a value, a page or the log. `prefetch` warms the caches.
 //! - `engine` turns the engine's log writes and jobs into outputs, and `space` looks after a disk that fills up.
+//!   `sizes` estimates what each partition takes there.
 //! - Derived: `trees` (each a `tree` with its `expiries`), and the ledger of `hints`. A start takes the trees from a
 //!   `checkpoint` and each `tree_change` since, or has to `rebuild` them.
 //! - `repaired` keeps how far each of the `groups` of partitions is repaired, and `actors` gives dots.
@@ -33,6 +34,7 @@ mod slices;
 mod steps;
 
 mod engine;
+mod sizes;
 mod space;
 
 mod checkpoint;
@@ -562,6 +564,7 @@ impl Store {
         self.push_journals_dropped(partition);
         self.write(|| Purpose::Removal)?;
         self.forget_journals(Some(partition));
+        self.hidden_bytes += self.disk.take_size(partition);
         self.trees.drop_partition(partition);
         self.rebuild.on_removed(partition);
         Ok(())

@@ -3,12 +3,14 @@
 //! The engine decides which writes fit (`lsm/reserve.rs`).
 
 use super::journal::Journal;
-use super::{RECORD_OVERHEAD_BYTES, Record, Store, group_of};
+use super::{RECORD_OVERHEAD_BYTES, Record, Store, group_of, sizes};
 use crate::base::{Micros, PartitionId};
 use crate::data::io::{DiskReport, Outbox, Work};
 use crate::lsm::{self, Purpose};
+use crate::ring::DiskSpace;
 use crate::storage::Space;
 use crate::version::{Cell, Sibling};
+use alloc::vec::Vec;
 
 /// On a low disk, deletions are compacted when none has come for so long,
 const QUIET: Micros = Micros::from_millis(300);
@@ -20,6 +22,8 @@ const HIDDEN_PART: u64 = 4;
 const HIDDEN_BYTES_MIN: u64 = 4 << 20;
 /// and nothing may have been flushed for so long. While writes flow, the usual compactions come by themselves.
 const IDLE: Micros = Micros::from_secs(10);
+/// While a move lacks room, it is enough that they hide this part of the data.
+const HIDDEN_PART_FOR_MOVES: u64 = 16;
 /// Removals are flushed once none has come for so long: what they remove is on the disk until then.
 const FLUSH_AFTER: Micros = Micros::from_secs(15);
 /// A group that gets no repair for so long lets another one use the reserve.
@@ -42,6 +46,16 @@ pub struct Disk {
     unflushed: (u64, Micros),
     /// The group whose repairs may use the reserve, and until when.
     repairing: (u8, Micros),
+    /// The latest estimate of what each partition takes, sorted.
+    sizes: Vec<(PartitionId, u64)>,
+}
+
+impl Disk {
+    /// Returns about what a partition took that has been dropped.
+    pub(super) fn take_size(&mut self, partition: PartitionId) -> u64 {
+        let found = self.sizes.binary_search_by_key(&partition, |(id, _)| *id);
+        found.map_or(0, |at| core::mem::take(&mut self.sizes[at].1))
+    }
 }
 
 /// What it is for to write `new` in place of `held`.
@@ -78,6 +92,30 @@ impl Store {
         let reserve_bytes = space.map_or(0, |space| lsm::reserve_bytes(space.total_bytes, shard_count));
         DiskReport { state: self.db.disk_state(), space, reserve_bytes }
     }
+
+    /// Returns the space that moves go by, unless the disk cannot be measured. They leave half a reserve to clients.
+    pub fn space_for_moves(&self) -> Option<DiskSpace> {
+        let DiskReport { space, reserve_bytes, .. } = self.disk();
+        let Space { total_bytes, free_bytes, .. } = space?;
+        Some(DiskSpace { total_bytes, free_bytes, floor_bytes: reserve_bytes + reserve_bytes / 2 })
+    }
+
+    /// Estimates what each of these partitions takes on the disk. They are sorted.
+    pub fn partition_sizes(
+        &mut self,
+        partitions: impl Iterator<Item = PartitionId>,
+    ) -> Vec<(PartitionId, u64)> {
+        self.disk.sizes = sizes::estimate(self, partitions);
+        self.disk.sizes.clone()
+    }
+
+    /// Compacts all levels if that frees enough for a move that lacks room.
+    pub fn make_room(&mut self) {
+        if self.hidden_bytes > self.db.stored_bytes() / HIDDEN_PART_FOR_MOVES && !self.is_compacting() {
+            self.compact();
+        }
+    }
+
     /// Starts to watch a disk that `shard_count` shards share.
     pub fn watch_disk(&mut self, now: Micros, space: Option<Space>, shard_count: u8) {
         self.disk = Disk { shard_count, flushes: (0, now), compacted_at: now, ..Disk::default() };

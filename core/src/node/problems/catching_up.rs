@@ -14,9 +14,8 @@ pub(super) fn problem(view: &ClusterView, facts: &Facts) -> Option<Problem> {
     let name = &facts.name;
     // The refill may begin in a moment.
     let is_lasting = |it: &NoRoom| !it.may_refill || it.seconds >= CATCHING_UP_SECONDS;
-    if let Some(NoRoom { keyspace, missing_bytes, may_refill, .. }) =
-        facts.standing.no_room.filter(is_lasting)
-    {
+    let no_room = facts.standing.no_room.filter(is_lasting).or_else(|| no_room_to_join(view, facts));
+    if let Some(NoRoom { keyspace, missing_bytes, may_refill, .. }) = no_room {
         let message = format!(
             "{name} has no room for a copy of database {}: about {} MiB more must be free on its disk{}",
             keyspace.0,
@@ -37,6 +36,13 @@ pub(super) fn problem(view: &ClusterView, facts: &Facts) -> Option<Problem> {
         seconds_left.map_or_else(String::new, |seconds| format!(", {} left", duration(seconds))),
     );
     Some(Problem::new(Code::CatchingUp, Severity::Warning, message, Remedy::AwaitCatchUp))
+}
+
+/// A new node stops before its disk refuses a copy, so its journals know of no shortage.
+fn no_room_to_join(view: &ClusterView, facts: &Facts) -> Option<NoRoom> {
+    let keyspace = facts.disks.own_journal.filter(|_| view.extension.newcomers.contains(&view.me))?;
+    let missing_bytes = facts.disks.members.get(&view.me)?.missing_bytes?;
+    Some(NoRoom { keyspace, missing_bytes, seconds: 0, may_refill: false })
 }
 
 /// Says what the refill of this node waits for.

@@ -237,8 +237,8 @@ impl KeyCheckers {
 
     /// No partition may be moving now, and until healing no request may lack its quorum. An owner that is dead excuses both.
     pub fn demand_settled(&mut self, cluster: &Cluster, findings: &mut Findings) {
-        let Some(topology) = cluster.best_view().map(|(_, view)| view.topology.clone()) else { return };
-        let dead = cluster.hosts.iter().filter(|host| host.node.is_none());
+        let Some((_, view)) = cluster.best_view() else { return };
+        let (topology, dead) = (&view.topology, cluster.hosts.iter().filter(|host| host.node.is_none()));
         if dead
             .filter_map(|host| topology.member_named(&host.name))
             .any(|member| topology.is_owner(member.id))
@@ -246,7 +246,7 @@ impl KeyCheckers {
             return;
         }
         self.settled_at = Some(cluster.now);
-        let moving = topology.partitions.iter().filter(|state| !state.next.is_empty()).count();
+        let moving = view.extension.moving_count(topology);
         if moving > 0 {
             findings.report(
                 Checker::C12,

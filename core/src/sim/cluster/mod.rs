@@ -178,6 +178,7 @@ impl Cluster {
             stamps_ahead_seconds,
             unconfirmed_seconds,
             standing: node.standing(),
+            disks: node.control().disks().clone(),
             ..Facts::default()
         };
         problems(host.now(self.now), node.view().map(|view| &**view), &facts)

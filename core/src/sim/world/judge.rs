@@ -162,6 +162,9 @@ impl World {
                 return Some(format!("partition {number} still moves: {state:?}"));
             }
         }
+        if let Some(waiting) = first.extension.waiting.first() {
+            return Some(format!("a move still waits for room: {waiting:?}"));
+        }
         let problems: Vec<Problem> =
             views.iter().flat_map(|(index, _)| self.cluster.problems_of(*index)).collect();
         // Stamps from a clock that was far ahead hold up garbage collection, and the list says so.

@@ -102,6 +102,7 @@ impl World {
             // Healing mends disks and links, and scripts correct the clocks that they have set.
             Remedy::MakeRoom
             | Remedy::MakeRoomToCatchUp
+            | Remedy::MakeRoomForMove { .. }
             | Remedy::MakeRoomOrRemove(_)
             | Remedy::CheckDisk
             | Remedy::CheckDiskAndRestart

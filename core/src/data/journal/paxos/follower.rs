@@ -200,9 +200,11 @@ impl Follower {
             return;
         }
         let is_busy = self.fetches.has(id) || !(is_urgent || self.fetches.count() < FETCH_COUNT_MAX);
-        if is_busy || now < journal.paused_until {
+        if is_busy || now < journal.paused_until || !cx.has_room_for_page(id.partition, Some(id.keyspace), 0)
+        {
             return;
         }
+        let state = &cx.store.journal(id).state;
         let (from, cursor) = match &state.side {
             Some(it) if it.applied >= it.needs => {
                 journal.pages_left = PAGES_IN_ROW_MAX;

@@ -554,6 +554,9 @@ impl<M: StateMachine> Paxos<M> {
         if *page == Page::Gone {
             self.lag.fall_behind(cx, id);
         }
+        if !cx.has_room_for_page(id.partition, Some(id.keyspace), page.weight() as u64) {
+            return;
+        }
         self.lag.on_page(cx, id, page, self.follower.commit(id));
         let is_disk_low = cx.store.lacks_space_for(0);
         let total_bytes =
