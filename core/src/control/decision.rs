@@ -290,7 +290,7 @@ impl Control {
                 && !departure.is_under_way(topology)
                 && departure.obstacle(topology, |id| self.detector.is_down(id)).is_none()
         };
-        let refill = Departure { member: *me, how: Leave::Refill };
+        let refill = Departure::new(*me, Leave::Refill);
         let may_refill = self.away.wants_refill(self.now, topology.epoch)
             && (refill.is_under_way(topology)
                 || refill.obstacle(topology, |id| self.detector.is_down(id)).is_none());

@@ -80,11 +80,15 @@ pub enum Code {
     ZoneCrowded,
     /// Partitions cannot move to a member, because its disk lacks room.
     MoveLacksRoom,
+    /// The other members would have no room for the share of a lost one.
+    NoSpareRoom,
+    /// Members have left, and fewer stay than each key had copies.
+    TooFewMembers,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 22] = {
+    pub const ALL: [Code; 24] = {
         use Code::*;
         [
             NoMember,
@@ -109,6 +113,8 @@ impl Code {
             ModeIgnored,
             ZoneCrowded,
             MoveLacksRoom,
+            NoSpareRoom,
+            TooFewMembers,
         ]
     };
 
@@ -137,6 +143,8 @@ impl Code {
             Code::ModeIgnored => "mode-ignored",
             Code::ZoneCrowded => "zone-crowded",
             Code::MoveLacksRoom => "move-lacks-room",
+            Code::NoSpareRoom => "no-spare-room",
+            Code::TooFewMembers => "too-few-members",
         }
     }
 }
@@ -303,6 +311,8 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
             list.0.extend(catching_up::problem(view, facts));
             list.0.extend(copies::crowded_zones(view, facts));
             list.0.extend(room::waiting_moves(view, facts));
+            list.0.extend(room::no_spare_room(view, facts));
+            list.0.extend(copies::too_few_members(view));
             list.of_clocks(now, view, &facts.name);
             list.of_removal(now, view, facts);
             list.of_mode(view, facts);

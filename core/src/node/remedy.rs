@@ -89,6 +89,15 @@ pub enum Remedy {
         /// Its drain would end the wait.
         may_drain: bool,
     },
+    /// Add a node or enlarge the disks, before a member is lost.
+    AddRoom {
+        /// A member whose share would not fit.
+        lost: String,
+        /// Who would lack how much.
+        shortage: String,
+    },
+    /// Add a node.
+    AddNode,
 }
 
 impl fmt::Display for Remedy {
@@ -207,6 +216,10 @@ impl fmt::Display for Remedy {
                 "stop no two nodes of such a zone until the copies have moved: `kvorum status` shows the \
                  progress, or what the move waits for"
             ),
+            Remedy::AddRoom { lost, shortage } => {
+                write!(f, "add a node, enlarge the disks or delete keys: without {lost}, {shortage}")
+            }
+            Remedy::AddNode => write!(f, "add a node: start it with an empty data folder and --join"),
             Remedy::MakeRoomForMove { name, missing_mib, may_drain } => {
                 let amount = missing_mib.map_or_else(|| "space".into(), |mib| format!("about {mib} MiB"));
                 write!(

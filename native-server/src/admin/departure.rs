@@ -8,7 +8,7 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::MemberId;
-use kvorum_core::control::{Assigned, Assignment, Departure, DeparturePlan, Input, Leave};
+use kvorum_core::control::{Assigned, Assignment, Departure, DeparturePlan, DiskForecast, Input, Leave};
 use serde::{Deserialize, Serialize};
 use std::time::Instant;
 
@@ -24,6 +24,11 @@ pub struct DepartureQuery {
     accept_loss: bool,
     /// Who takes its place, with `how=replace`. Its own name: it is to stay after all.
     by: Option<String>,
+    /// The token of the plan that an operator has agreed to.
+    plan: Option<String>,
+    /// It goes on although the others lack room.
+    #[serde(default)]
+    ignore_space: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -41,6 +46,7 @@ pub struct ZoneQuery {
     name: String,
     member: Option<u16>,
     zone: String,
+    plan: Option<String>,
 }
 
 /// What is asked of which member.
@@ -48,6 +54,8 @@ pub struct Asked {
     name: String,
     member: Option<u16>,
     what: What,
+    token: Option<String>,
+    ignore_space: bool,
 }
 
 enum What {
@@ -58,7 +66,7 @@ enum What {
 impl TryFrom<DepartureQuery> for Asked {
     type Error = &'static str;
     fn try_from(query: DepartureQuery) -> Result<Asked, &'static str> {
-        let DepartureQuery { name, member, how, accept_loss, by } = query;
+        let DepartureQuery { name, member, how, accept_loss, by, plan, ignore_space } = query;
         let what = match (how, by) {
             (How::Drain, None) => What::Leave(Leave::Drain),
             (How::Remove, None) => What::Leave(Leave::Remove { accept_loss }),
@@ -70,15 +78,15 @@ impl TryFrom<DepartureQuery> for Asked {
             }
             _ => return Err("`how=replace` and `by` must be given together"),
         };
-        Ok(Asked { name, member, what })
+        Ok(Asked { name, member, what, token: plan, ignore_space })
     }
 }
 
 impl TryFrom<ZoneQuery> for Asked {
     type Error = &'static str;
     fn try_from(query: ZoneQuery) -> Result<Asked, &'static str> {
-        let ZoneQuery { name, member, zone } = query;
-        Ok(Asked { name, member, what: What::Assign(Assigned::Zone(zone)) })
+        let ZoneQuery { name, member, zone, plan } = query;
+        Ok(Asked { name, member, what: What::Assign(Assigned::Zone(zone)), token: plan, ignore_space: true })
     }
 }
 
@@ -88,6 +96,12 @@ struct Planned {
     member: MemberId,
     #[serde(flatten)]
     plan: DeparturePlan,
+    /// Binds a later request to this plan.
+    #[serde(rename = "plan")]
+    token: String,
+    disks: Vec<DiskForecast>,
+    /// What does not fit, and the ways out; `None` if all fits, as far as is known.
+    no_room: Option<String>,
     /// Empty. Released programs read it.
     unsure: [String; 0],
 }
@@ -111,18 +125,18 @@ where
     Asked: TryFrom<Q, Error = &'static str>,
 {
     match judge(&admin, query) {
-        Ok((request, planned)) => {
-            if !planned.plan.is_under_way {
-                admin.shared.tell_control(request);
-            }
+        Ok((_, planned)) if planned.plan.is_under_way => Json(planned).into_response(),
+        Ok((Ok(request), planned)) => {
+            admin.shared.tell_control(request);
             Json(planned).into_response()
         }
-        Err(refused) => refused,
+        Ok((Err(refused), _)) | Err(refused) => refused,
     }
 }
 
+/// Returns the plan, and with it the request, or why that is refused.
 #[expect(clippy::result_large_err, reason = "the error is the answer")]
-fn judge<Q>(admin: &Admin, query: Queried<Q>) -> Result<(Input, Planned), Response>
+fn judge<Q>(admin: &Admin, query: Queried<Q>) -> Result<(Result<Input, Response>, Planned), Response>
 where
     Asked: TryFrom<Q, Error = &'static str>,
 {
@@ -150,20 +164,29 @@ where
             format!("{} runs an older kvorum: restart it with this version, or stop it first", asked.name);
         return Err(problem(StatusCode::CONFLICT, "ERR", message));
     }
-    let (request, plan) = match asked.what {
-        What::Leave(how) => {
-            let departure = Departure { member: id, how };
-            (Input::Depart(departure), departure.plan(&view))
-        }
-        What::Assign(what) => {
-            let assignment = Assignment { member: id, what };
-            let plan = assignment.plan(&view);
-            (Input::Assign(assignment), plan)
-        }
+    let plan = match &asked.what {
+        What::Leave(how) => Departure::new(id, *how).plan(&view),
+        What::Assign(what) => Assignment::new(id, what.clone()).plan(&view),
     };
     let plan = plan.map_err(|obstacle| match obstacle.is_passing {
         true => problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", obstacle.why),
         false => problem(StatusCode::CONFLICT, "ERR", obstacle.why),
     })?;
-    Ok((request, Planned { name: asked.name, member: id, plan, unsure: [] }))
+    let (token, disks) = (plan.token(), plan.forecast(&view.topology, &admin.shared.disks()));
+    let is_taken_back = matches!(&asked.what, What::Assign(Assigned::Successor(name)) if name.is_empty());
+    let no_room = DiskForecast::shortage(&disks).filter(|_| !is_taken_back).map(|shortage| {
+        format!("{shortage}: add a node first, or use --ignore-space, and the moves that do not fit wait")
+    });
+    let basis = asked.token.as_ref().map(|_| plan.basis);
+    let request = match (asked.what, &no_room) {
+        _ if asked.token.is_some_and(|agreed| agreed != token) => Err(problem(
+            StatusCode::CONFLICT,
+            "PLANCHANGED",
+            "the plan has changed since it was shown".into(),
+        )),
+        (_, Some(why)) if !asked.ignore_space => Err(problem(StatusCode::CONFLICT, "NOROOM", why.clone())),
+        (What::Leave(how), _) => Ok(Input::Depart(Departure { member: id, how, basis })),
+        (What::Assign(what), _) => Ok(Input::Assign(Assignment { member: id, what, basis })),
+    };
+    Ok((request, Planned { name: asked.name, member: id, plan, token, disks, no_room, unsure: [] }))
 }

@@ -41,14 +41,14 @@ pub async fn watch(admin: Admin) {
         for member in view.topology.members.iter().filter(|member| is_down(&member.id)) {
             let since = *down_since.entry(member.id).or_insert_with(Instant::now);
             if !member.refilling && away_max.is_some_and(|away_max| since.elapsed() >= away_max) {
-                admin.shared.tell_control(Input::Depart(Departure { member: member.id, how: Leave::Away }));
+                admin.shared.tell_control(Input::Depart(Departure::new(member.id, Leave::Away)));
             }
         }
         let is_damaged = &admin.shared.is_damaged;
         if !is_damaged.load(Ordering::Relaxed) {
             continue;
         }
-        let departure = Departure { member: view.me, how: Leave::Refill };
+        let departure = Departure::new(view.me, Leave::Refill);
         match (own, departure.is_under_way(&view.topology)) {
             (Refilling::NotYet, true) => own = Refilling::UnderWay,
             // A refill can begin and end between two looks.

@@ -20,7 +20,7 @@ async fn ask(admin: &Admin, zone: &str) {
     let mut logged = String::new();
     loop {
         if let Some(view) = admin.shared.view() {
-            let assignment = Assignment { member: view.me, what: Assigned::Zone(zone.into()) };
+            let assignment = Assignment::new(view.me, Assigned::Zone(zone.into()));
             match assignment.plan(&view) {
                 Ok(plan) if plan.is_under_way => return tracing::info!("this node is in zone {zone}"),
                 Ok(_) => {

@@ -26,6 +26,24 @@ pub(super) enum End {
     HandedOver,
     /// Also if it was asked to hand over at first, and somebody has removed it since.
     GivenUp,
+    /// Its successor has left too, or has never come, so the others have taken its partitions.
+    NotReplaced,
+}
+
+/// Why a change was not followed to its end.
+pub(super) enum Halt {
+    /// The request was bound to a plan that does not hold any more, and is not decided.
+    PlanChanged,
+    Failed(String),
+}
+
+impl From<Halt> for String {
+    fn from(halt: Halt) -> String {
+        match halt {
+            Halt::PlanChanged => "the plan has changed since it was shown".into(),
+            Halt::Failed(why) => why,
+        }
+    }
 }
 
 /// The state of a request, as the members report it.
@@ -35,6 +53,8 @@ enum RequestState {
     Decided,
     /// The member of that number is none any more.
     Gone,
+    /// See [`Halt::PlanChanged`].
+    Outdated,
 }
 
 /// Who can say how it goes: the members that stay, and the one that leaves as long as it runs.
@@ -92,6 +112,7 @@ impl Witnesses {
             Err(why) => Err(why),
             // Without a code it comes from an older build, which knows nothing of this.
             Ok(answer) if answer.status == 404 && answer.code().is_some() => Ok(RequestState::Gone),
+            Ok(answer) if answer.code().as_deref() == Some("PLANCHANGED") => Ok(RequestState::Outdated),
             // Something is in the way that ends by itself.
             Ok(answer) if answer.status == 503 => Ok(RequestState::Open(answer.problem())),
             Ok(answer) => Ok(match answer.read::<Decided>()?.is_under_way {
@@ -105,27 +126,28 @@ impl Witnesses {
         &self,
         path: &str,
         mut look: impl FnMut(&Status, &RequestState) -> Progress,
-    ) -> Result<(), String> {
+    ) -> Result<(), Halt> {
         let (mut state, mut heard, mut was_asked) =
             (RequestState::Open(String::new()), Instant::now(), false);
         let (mut line, mut told, began) = (ProgressLine::new(), String::new(), Instant::now());
         loop {
             let is_decided = matches!(state, RequestState::Decided);
             match self.hear(path, is_decided) {
+                Ok(Ok(RequestState::Outdated)) => return Err(Halt::PlanChanged),
                 Ok(Ok(said)) => (state, heard, was_asked) = (said, Instant::now(), true),
                 Ok(Err(_)) if heard.elapsed() < SILENT_MAX => {}
                 Ok(Err(why)) => {
-                    return Err(format!(
+                    return Err(Halt::Failed(format!(
                         "{why}. A change that was accepted continues without this command: use --admin to check its \
                          progress at another member"
-                    ));
+                    )));
                 }
                 Err(why) if was_asked => {
-                    return Err(format!(
+                    return Err(Halt::Failed(format!(
                         "{why}. The change was already requested and may still begin: see `kvorum status`"
-                    ));
+                    )));
                 }
-                Err(why) => return Err(why),
+                Err(why) => return Err(Halt::Failed(why)),
             }
             let status = self.ask(|client| client.get("/status")).and_then(Answer::read::<Status>);
             let mut waits_for = String::new();
@@ -168,9 +190,10 @@ impl Witnesses {
         }
     }
     /// Waits until the member is none any more. `successor` takes its place.
-    pub fn wait_until_gone(&self, name: &str, successor: Option<&str>, path: &str) -> Result<End, String> {
+    pub fn wait_until_gone(&self, name: &str, successor: Option<&str>, path: &str) -> Result<End, Halt> {
         let is_removed = path.contains("how=remove");
         let mut end = if is_removed { End::GivenUp } else { End::HandedOver };
+        let mut is_replaced = true;
         self.follow(path, |status, state| {
             let is_given_up = |member: &Node| member.leaving && member.refilling;
             let leaver = status.nodes.iter().find(|member| member.name == name);
@@ -183,11 +206,12 @@ impl Witnesses {
                 member.state == "down" && !is_given_up(member) && !may_be_down
             };
             let is_there = |name: &str| status.nodes.iter().any(|member| member.name == name);
+            let is_unbegun = leaver.is_some_and(|member| !member.leaving);
             let waits_for = match (status.nodes.iter().find(is_awaited), successor) {
                 (Some(Node { name: away, .. }), _) => format!(
                     "{away} is down, and {name} cannot leave without it: start it, or remove it if it is gone for good"
                 ),
-                (None, Some(successor)) if matches!(state, RequestState::Decided) && !is_there(successor) => {
+                (None, Some(successor)) if matches!(state, RequestState::Decided) && is_unbegun && !is_there(successor) => {
                     let seed = status.nodes.iter().find(|member| member.state == "up").map_or("", |member| &member.peer);
                     format!(
                         "waiting for {successor}: start it with an empty data folder, --name {successor} and --join {seed}"
@@ -195,13 +219,20 @@ impl Witnesses {
                 }
                 _ => String::new(),
             };
-            let left = leaver.map_or(0, |member| member.replicas + member.releasing);
-            Progress { is_done: matches!(state, RequestState::Gone), left, waits_for }
+            let stays = |name: &&str| status.nodes.iter().any(|member| member.name == *name && !member.leaving);
+            let heir = successor.filter(stays);
+            if leaver.is_none_or(|member| member.leaving) {
+                is_replaced = heir == successor;
+            }
+            let gained = status.partitions.iter().filter(|it| heir.is_some_and(|heir| it.is_gained_by(heir)));
+            let gained = gained.count() as u64;
+            let left = leaver.map_or(gained, |member| member.replicas + member.releasing);
+            Progress { is_done: matches!(state, RequestState::Gone) && gained == 0, left, waits_for }
         })?;
-        Ok(end)
+        Ok(if is_replaced { end } else { End::NotReplaced })
     }
 
-    pub fn wait_until_decided(&self, path: &str) -> Result<(), String> {
+    pub fn wait_until_decided(&self, path: &str) -> Result<(), Halt> {
         self.follow(path, |_, state| Progress {
             is_done: matches!(state, RequestState::Decided),
             left: 0,
@@ -210,7 +241,7 @@ impl Witnesses {
     }
 
     /// Waits until it is decided, and until no partition moves.
-    pub fn wait_until_settled(&self, path: &str) -> Result<(), String> {
+    pub fn wait_until_settled(&self, path: &str) -> Result<(), Halt> {
         self.follow(path, |status, state| Progress {
             is_done: matches!(state, RequestState::Gone)
                 || matches!(state, RequestState::Decided) && status.moving == 0,
@@ -219,7 +250,7 @@ impl Witnesses {
         })
     }
     /// Waits until it is decided, and until the owners of each partition have held the same since.
-    pub fn wait_until_level(&self, path: &str) -> Result<(), String> {
+    pub fn wait_until_level(&self, path: &str) -> Result<(), Halt> {
         let mut uneven: Option<BTreeSet<usize>> = None;
         self.follow(path, |status, state| {
             if !matches!(state, RequestState::Decided) {

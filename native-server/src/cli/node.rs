@@ -2,11 +2,13 @@
 //! stays until it is done (`follow`). It can be interrupted and repeated at any time.
 
 use super::client::{Answer, Client};
-use super::follow::{End, LOOK_EVERY, Witnesses};
+use super::follow::{End, Halt, LOOK_EVERY, Witnesses};
 use super::status::{Node, Status, columns};
 use super::{AdminOptions, complain, say};
 use crate::admin::percent_encode;
 use clap::{Args, Subcommand};
+use indicatif::HumanBytes;
+use kvorum_core::control::DiskForecast;
 use serde::Deserialize;
 use std::io::{BufRead, IsTerminal, Write};
 
@@ -39,6 +41,8 @@ pub enum NodeCommand {
         /// Name of the new node; start it afterwards with --join. The name of the old node cancels the replacement
         new: String,
         #[command(flatten)]
+        space: SpaceOptions,
+        #[command(flatten)]
         ask: AskOptions,
     },
     /// Set the zone of a node. The replicas of each key are spread over zones
@@ -66,7 +70,17 @@ pub struct LeaveOptions {
     /// The node that leaves
     name: String,
     #[command(flatten)]
+    space: SpaceOptions,
+    #[command(flatten)]
     ask: AskOptions,
+}
+
+/// What to do if the plan does not fit the disks.
+#[derive(Debug, Args)]
+pub struct SpaceOptions {
+    /// Go on although a member lacks room for its new partitions; those moves wait until it has room, or a node joins
+    #[arg(long)]
+    ignore_space: bool,
 }
 
 /// Flags of all that changes something.
@@ -96,20 +110,36 @@ struct Plan {
     #[serde(default)]
     most_held: u32,
     at_risk: u32,
+    /// Builds before protocol 7 have neither this nor the following.
+    #[serde(rename = "plan")]
+    token: Option<String>,
+    #[serde(default)]
+    disks: Vec<DiskForecast>,
+    no_room: Option<String>,
+}
+
+/// A change of a member, from its plan to its end.
+struct Change<'a> {
+    witnesses: Witnesses,
+    /// Asks for the plan.
+    path: String,
+    ask: &'a AskOptions,
+    /// `None` for a change that is not refused for lack of room.
+    space: Option<&'a SpaceOptions>,
 }
 
 /// `kvorum node`.
 pub fn run(command: &NodeCommand) -> u8 {
     let (said, is_change) = match command {
         NodeCommand::List { admin } => (list(admin), false),
-        NodeCommand::Drain(LeaveOptions { name, ask }) => (leave(name, "drain", ask), !ask.plan),
-        NodeCommand::Remove { leave: LeaveOptions { name, ask }, accept_loss } => {
+        NodeCommand::Drain(options) => (leave(options, "drain"), !options.ask.plan),
+        NodeCommand::Remove { leave: options, accept_loss } => {
             let how = if *accept_loss { "remove&accept_loss=true" } else { "remove" };
-            (leave(name, how, ask), !ask.plan)
+            (leave(options, how), !options.ask.plan)
         }
         NodeCommand::AcceptLoss(ask) => (super::loss::accept(ask), !ask.plan),
         NodeCommand::ConfirmClock(ask) => (super::clock::confirm(ask), !ask.plan),
-        NodeCommand::Replace { old, new, ask } => (replace(old, new, ask), !ask.plan),
+        NodeCommand::Replace { old, new, space, ask } => (replace(old, new, space, ask), !ask.plan),
         NodeCommand::Zone { name, zone, ask } => (set_zone(name, zone, ask), !ask.plan),
         NodeCommand::LeadZone { zones, admin } => (set_lead_zones(zones, admin), true),
     };
@@ -163,62 +193,103 @@ fn known(answer: Answer) -> Result<Answer, String> {
     Ok(answer)
 }
 
-fn leave(name: &str, how: &str, ask: &AskOptions) -> Result<String, String> {
-    let path = format!("/departure?name={}&how={how}", percent_encode(name.as_bytes()));
-    let witnesses = Witnesses::of(&ask.admin, name)?;
-    let plan = plan(&witnesses, &path, !ask.plan)?;
-    let what = describe(name, &plan);
-    if ask.plan {
-        return Ok(what);
-    }
-    confirm(ask, &plan, &what)?;
-    Ok(match witnesses.wait_until_gone(name, None, &format!("{path}&member={}", plan.member))? {
-        End::HandedOver => {
-            format!("{name} has left the cluster, and its process exits. Its data folder is no longer needed")
+impl Change<'_> {
+    /// Shows the plan, asks the operator, and has `follow` carry it out with the path of the request. A yes at the prompt holds
+    /// only for the plan that was shown.
+    fn run(
+        &self,
+        describe: impl Fn(&Plan) -> String,
+        follow: impl Fn(&Witnesses, &str) -> Result<String, Halt>,
+    ) -> Result<String, String> {
+        let Change { witnesses, path, ask, space } = self;
+        loop {
+            let plan = plan(witnesses, path, !ask.plan)?;
+            let mut what = describe(&plan);
+            let no_room = plan.no_room.as_ref().filter(|_| space.is_some() && !plan.is_under_way);
+            if space.is_some() && !plan.is_under_way && plan.moved > 0 && !plan.disks.is_empty() {
+                what = format!("{what}\n{}", disk_table(&plan.disks));
+            }
+            let ignores_space = space.is_some_and(|space| space.ignore_space);
+            match no_room {
+                Some(_) if ignores_space => what += "\nThe moves that do not fit will wait for room",
+                Some(why) if ask.plan => what = format!("{what}\n{why}"),
+                Some(why) => {
+                    complain(&what);
+                    return Err(format!("nothing was changed: {why}"));
+                }
+                None => {}
+            }
+            if ask.plan {
+                return Ok(what);
+            }
+            if !plan.is_under_way {
+                ask_operator(ask, &what)?;
+            }
+            let mut request = format!("{path}&member={}", plan.member);
+            if let Some(token) = &plan.token {
+                request += if ignores_space { "&ignore_space=true" } else { "" };
+                request += &if ask.yes { String::new() } else { format!("&plan={token}") };
+            }
+            match follow(witnesses, &request) {
+                Err(halt @ Halt::PlanChanged) => complain(String::from(halt)),
+                ended => return Ok(ended?),
+            }
         }
-        End::GivenUp => format!("{name} is removed. Never start a node on its data folder again"),
-    })
+    }
 }
 
-fn replace(old: &str, new: &str, ask: &AskOptions) -> Result<String, String> {
+fn leave(LeaveOptions { name, space, ask }: &LeaveOptions, how: &str) -> Result<String, String> {
+    let path = format!("/departure?name={}&how={how}", percent_encode(name.as_bytes()));
+    let change = Change { witnesses: Witnesses::of(&ask.admin, name)?, path, ask, space: Some(space) };
+    let follow = |witnesses: &Witnesses, request: &str| {
+        Ok(match witnesses.wait_until_gone(name, None, request)? {
+            End::GivenUp => format!("{name} is removed. Never start a node on its data folder again"),
+            End::HandedOver | End::NotReplaced => {
+                format!(
+                    "{name} has left the cluster, and its process exits. Its data folder is no longer needed"
+                )
+            }
+        })
+    };
+    change.run(|plan| describe(name, plan), follow)
+}
+
+fn replace(old: &str, new: &str, space: &SpaceOptions, ask: &AskOptions) -> Result<String, String> {
     let encode = |name: &str| percent_encode(name.as_bytes());
     let path = format!("/departure?name={}&how=replace&by={}", encode(old), encode(new));
     let witnesses = Witnesses::of(&ask.admin, old)?;
-    let is_taken_back = old == new;
-    let describe = |plan: &Plan| match (is_taken_back, plan.is_under_way) {
-        (true, _) => format!("{old} stays"),
-        (false, true) => format!("{new} is already set to replace {old}"),
-        (false, false) => format!("{new} takes the place of {old}: {}. {}", moves(plan), staying(plan)),
+    if old == new {
+        let stays = || format!("{old} stays");
+        let follow =
+            |witnesses: &Witnesses, request: &str| witnesses.wait_until_settled(request).map(|()| stays());
+        return Change { witnesses, path, ask, space: None }.run(|_| stays(), follow);
+    }
+    let describe = |plan: &Plan| match plan.is_under_way {
+        true => format!("{new} is already set to replace {old}"),
+        false => format!("{new} takes the place of {old}: {}. {}", moves(plan), staying(plan)),
     };
-    let plan = plan(&witnesses, &path, !ask.plan)?;
-    let what = describe(&plan);
-    if ask.plan {
-        return Ok(what);
-    }
-    confirm(ask, &plan, &what)?;
-    let path = format!("{path}&member={}", plan.member);
-    if is_taken_back {
-        witnesses.wait_until_settled(&path)?;
-        return Ok(describe(&plan));
-    }
-    Ok(match witnesses.wait_until_gone(old, Some(new), &path)? {
-        End::HandedOver => {
-            format!(
-                "{new} has taken the place of {old}, whose process exits. The data folder of {old} is no longer needed"
-            )
-        }
-        End::GivenUp => {
-            format!(
-                "{new} has taken the place of {old}. Never start a node on the data folder of {old} again"
-            )
-        }
-    })
+    let follow = |witnesses: &Witnesses, request: &str| match witnesses.wait_until_gone(
+        old,
+        Some(new),
+        request,
+    )? {
+        End::HandedOver => Ok(format!(
+            "{new} has taken the place of {old}, whose process exits. The data folder of {old} is no longer needed"
+        )),
+        End::GivenUp => Ok(format!(
+            "{new} has taken the place of {old}. Never start a node on the data folder of {old} again"
+        )),
+        End::NotReplaced => Err(Halt::Failed(format!(
+            "{old} has left, but {new} has not taken its place, so the cluster has one member less: add a node"
+        ))),
+    };
+    Change { witnesses, path, ask, space: Some(space) }.run(describe, follow)
 }
 
 fn set_zone(name: &str, zone: &str, ask: &AskOptions) -> Result<String, String> {
     let encode = |name: &str| percent_encode(name.as_bytes());
     let path = format!("/zone?name={}&zone={}", encode(name), encode(zone));
-    let witnesses = Witnesses::of(&ask.admin, name)?;
+    let change = Change { witnesses: Witnesses::of(&ask.admin, name)?, path, ask, space: None };
     let stands =
         if zone.is_empty() { format!("{name} has no zone") } else { format!("{name} is in zone {zone}") };
     let describe = |plan: &Plan| match plan.is_under_way {
@@ -227,14 +298,7 @@ fn set_zone(name: &str, zone: &str, ask: &AskOptions) -> Result<String, String> 
             format!("{stands}: {}. The fullest node then holds {} partitions", moves(plan), plan.most_held)
         }
     };
-    let plan = plan(&witnesses, &path, !ask.plan)?;
-    let what = describe(&plan);
-    if ask.plan {
-        return Ok(what);
-    }
-    confirm(ask, &plan, &what)?;
-    witnesses.wait_until_settled(&format!("{path}&member={}", plan.member))?;
-    Ok(stands)
+    change.run(describe, |witnesses, request| witnesses.wait_until_settled(request).map(|()| stands.clone()))
 }
 
 /// It moves no data and can be taken back at once, so it asks nothing.
@@ -288,9 +352,23 @@ fn describe(name: &str, plan: &Plan) -> String {
     text
 }
 
-/// Says what follows, and asks the operator whether to go on, unless it is decided already.
-fn confirm(ask: &AskOptions, plan: &Plan, what: &str) -> Result<(), String> {
-    if plan.is_under_way { Ok(()) } else { ask_operator(ask, what) }
+fn disk_table(disks: &[DiskForecast]) -> String {
+    let size = |bytes: Option<u64>| bytes.map_or_else(|| "unknown".into(), |it| HumanBytes(it).to_string());
+    let row = |disk: &DiskForecast| {
+        let fullness = |used_bytes: Option<u64>| match used_bytes.zip(disk.total_bytes) {
+            Some((used, total)) => format!("{} %", u128::from(used) * 100 / u128::from(total.max(1))),
+            None => "unknown".into(),
+        };
+        let lack = if disk.missing_bytes > 0 {
+            format!("lacks {}", HumanBytes(disk.missing_bytes))
+        } else {
+            String::new()
+        };
+        let (now, after) = (fullness(disk.used_bytes), fullness(disk.used_after_bytes));
+        [disk.name.clone(), size(disk.total_bytes), now, size(disk.gained_bytes), after, lack]
+    };
+    let head = ["NODE", "DISK", "FULL NOW", "RECEIVES", "FULL THEN", ""].map(String::from);
+    columns(std::iter::once(head).chain(disks.iter().map(row)))
 }
 
 /// Says what follows, and asks the operator whether to go on.
@@ -327,6 +405,9 @@ mod tests {
             moved: 341,
             most_held: 700,
             at_risk,
+            token: None,
+            disks: Vec::new(),
+            no_room: None,
         };
         assert_eq!(
             describe("n3", &plan(4, 3, 0)),

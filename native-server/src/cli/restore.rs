@@ -65,7 +65,9 @@ fn into_cluster(options: &RestoreOptions) -> Result<String, Failure> {
     // A running cluster cannot be marked as unfinished, so not even a pipe is written before it is checked.
     let manifest = backup.spool().and_then(|()| backup.check()).map_err(refused)?;
     let decide = |paths: &[String]| {
-        paths.iter().try_for_each(|path| Witnesses::of(admin, "")?.wait_until_settled(path))
+        paths
+            .iter()
+            .try_for_each(|path| Witnesses::of(admin, "")?.wait_until_settled(path).map_err(String::from))
     };
     decide(&creations).map_err(refused)?;
     // The limits come after the keys, because a cache may have been above its size.

@@ -147,10 +147,20 @@ pub struct Node {
 #[derive(Debug, Deserialize)]
 pub struct Partition {
     owners: Vec<String>,
+    #[serde(default)]
+    next: Vec<String>,
+    #[serde(default)]
+    waits_for: Vec<String>,
     roots: BTreeMap<String, String>,
 }
 
 impl Partition {
+    /// Whether it is moving to that member, or waits to.
+    pub fn is_gained_by(&self, name: &str) -> bool {
+        let has = |names: &[String]| names.iter().any(|it| it == name);
+        (has(&self.next) || has(&self.waits_for)) && !has(&self.owners)
+    }
+
     /// Whether all owners have said what they hold.
     fn is_known(&self) -> bool {
         self.roots.len() == self.owners.len()

@@ -64,6 +64,8 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("mode-ignored", "warning", "KvorumProblem"),
     ("zone-crowded", "warning", "KvorumProblem"),
     ("move-lacks-room", "warning", "KvorumProblem"),
+    ("no-spare-room", "warning", "KvorumProblem"),
+    ("too-few-members", "warning", "KvorumProblem"),
 ];
 
 /// The first scrape that contains all these texts, with the series `up` that Prometheus adds.

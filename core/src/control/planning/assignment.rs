@@ -1,7 +1,7 @@
 //! Settings of a member that operators change while it stays: its zone, and the node that will replace it.
 
 use super::admission::TEXT_BYTES_MAX;
-use super::departure::{self, Departure, DeparturePlan, Leave, Obstacle};
+use super::departure::{self, Basis, Departure, DeparturePlan, Leave, Obstacle};
 use crate::base::MemberId;
 use crate::ring::{ClusterView, Liveness, Member, Topology};
 use alloc::{format, string::String};
@@ -22,9 +22,16 @@ pub struct Assignment {
     pub member: MemberId,
     /// What.
     pub what: Assigned,
+    /// If set, it is decided only while the plan that an operator has seen still holds.
+    pub basis: Option<Basis>,
 }
 
 impl Assignment {
+    /// A request that is bound to no plan.
+    pub fn new(member: MemberId, what: Assigned) -> Assignment {
+        Assignment { member, what, basis: None }
+    }
+
     /// Whether one request takes the place of the other.
     pub(in crate::control) fn replaces(&self, other: &Assignment) -> bool {
         let is_same_kind = matches!(
@@ -85,7 +92,7 @@ impl Assignment {
             return departure::obstacle(format!("{successor} is already set to replace {}", other.name));
         }
         // One that is down goes without its data.
-        let remove = Departure { member: member.id, how: Leave::Remove { accept_loss: false } };
+        let remove = Departure::new(member.id, Leave::Remove { accept_loss: false });
         if is_down(member.id) { remove.obstacle(topology, is_down) } else { None }
     }
     /// What follows from it, as far as a node can tell by its view.
@@ -101,7 +108,7 @@ impl Assignment {
         }
         Ok(DeparturePlan::between(view, &self.in_the_end(topology), is_under_way))
     }
-    /// The members as they will be.
+    /// The members as they will be. A successor that has not joined yet is expected in the zone of the old member.
     fn in_the_end(&self, topology: &Topology) -> Topology {
         let mut next = topology.clone();
         self.apply(&mut next);
@@ -110,8 +117,7 @@ impl Assignment {
         };
         if !name.is_empty() && topology.member_named(name).is_none() {
             let id = MemberId(topology.next_member);
-            let zone = String::new();
-            next.members.push(Member { id, name: name.clone(), zone, refilling: false, ..old.clone() });
+            next.members.push(Member { id, name: name.clone(), refilling: false, ..old.clone() });
         }
         if let Some(member) = next.members.iter_mut().find(|member| member.id == self.member) {
             member.leaving = !name.is_empty();
@@ -136,7 +142,7 @@ mod tests {
     use alloc::sync::Arc;
 
     fn plan(view: &ClusterView, member: u16, what: Assigned) -> Result<DeparturePlan, String> {
-        Assignment { member: MemberId(member), what }.plan(view).map_err(|obstacle| obstacle.why)
+        Assignment::new(MemberId(member), what).plan(view).map_err(|obstacle| obstacle.why)
     }
 
     #[test]

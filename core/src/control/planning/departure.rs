@@ -1,10 +1,11 @@
 //! Leaving: whether a member may leave its cluster now, and what follows for the others. Operators see that before
 //! anything moves, and the next topology is computed by the same rules.
 
+use super::forecast::{self, DiskForecast, Shift};
 use super::moves::seats;
-use crate::base::{KeyspaceId, MemberId};
-use crate::ring::{ClusterView, Liveness, Member, Topology};
-use alloc::{format, string::String};
+use crate::base::{KeyspaceId, MemberId, Writer, checksum, checksum_seeded};
+use crate::ring::{Claim, ClusterView, Disks, Liveness, Member, Topology};
+use alloc::{format, string::String, vec::Vec};
 use serde::Serialize;
 
 /// With fewer voters, the next failure would leave no majority that could take a member back.
@@ -33,6 +34,30 @@ pub struct Departure {
     pub member: MemberId,
     /// How.
     pub how: Leave,
+    /// If set, it is decided only while the plan that an operator has seen still holds.
+    pub basis: Option<Basis>,
+}
+
+/// What a plan rests on: a hash of the members that stay, with their zones and successors.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Basis(u64);
+
+impl Basis {
+    fn of(topology: &Topology) -> Basis {
+        let mut bytes = Vec::new();
+        let mut w = Writer(&mut bytes);
+        for member in topology.members.iter().filter(|member| !member.leaving) {
+            w.u16(member.id.0);
+            w.bytes(member.zone.as_bytes());
+            w.bytes(member.successor.as_bytes());
+        }
+        Basis(checksum(&bytes))
+    }
+
+    /// Whether a plan with this basis is still the one that would be carried out.
+    pub fn holds(self, topology: &Topology) -> bool {
+        self == Basis::of(topology)
+    }
 }
 
 /// Why a member cannot leave now.
@@ -65,6 +90,11 @@ pub struct DeparturePlan {
     pub most_held: u32,
     /// Partitions in which writes may be lost.
     pub at_risk: u32,
+    /// What it rests on.
+    #[serde(skip)]
+    pub basis: Basis,
+    #[serde(skip)]
+    shifts: Vec<Shift>,
 }
 
 pub(super) fn obstacle(why: String) -> Option<Obstacle> {
@@ -76,6 +106,11 @@ pub(super) fn passing(why: String) -> Option<Obstacle> {
 }
 
 impl Departure {
+    /// A request that is bound to no plan.
+    pub fn new(member: MemberId, how: Leave) -> Departure {
+        Departure { member, how, basis: None }
+    }
+
     /// Whether this is decided already.
     pub fn is_under_way(&self, topology: &Topology) -> bool {
         topology.member(self.member).is_some_and(|member| match self.how {
@@ -118,24 +153,37 @@ impl Departure {
             let is_silent = |id| view.liveness_of(id) != Liveness::Up;
             return Err(voters_obstacle(view, is_silent).unwrap_or(obstacle));
         }
-        let mut next = topology.clone();
-        if let Some(member) = next.members.iter_mut().find(|member| member.id == self.member) {
-            member.leaving = true;
-        }
         let at_risk = match self.how {
             Leave::Remove { .. } => at_risk(topology, self.member, is_down),
             _ => 0,
         };
-        Ok(DeparturePlan { at_risk, ..DeparturePlan::between(view, &next, is_under_way) })
+        Ok(DeparturePlan { at_risk, is_under_way, ..DeparturePlan::without(view, self.member) })
     }
 }
 
 impl DeparturePlan {
+    /// What follows when a member leaves, whether it can now or not.
+    pub fn without(view: &ClusterView, member: MemberId) -> DeparturePlan {
+        let mut next = (*view.topology).clone();
+        next.members.iter_mut().filter(|it| it.id == member).for_each(|it| it.leaving = true);
+        DeparturePlan::between(view, &next, false)
+    }
+
+    /// Says how full the disks of the members that stay will be.
+    pub fn forecast(&self, topology: &Topology, disks: &Disks) -> Vec<DiskForecast> {
+        self.shifts.iter().map(|shift| shift.forecast(topology, disks)).collect()
+    }
+
+    /// Names what an operator agrees to. Sizes are no part of it, for they change all the time.
+    pub fn token(&self) -> String {
+        format!("{:016x}", checksum_seeded(&self.at_risk.to_le_bytes(), self.basis.0))
+    }
+
     /// What follows when the members of the topology in force become those of the next.
     pub(super) fn between(view: &ClusterView, next: &Topology, is_under_way: bool) -> DeparturePlan {
         let (topology, claimants) = (&*view.topology, next.claimants());
         let n = topology.keyspace(KeyspaceId(0)).map_or(1, |keyspace| usize::from(keyspace.n));
-        let report = view.extension.settings.placement.place(&seats(next), next).report;
+        let Claim { owners, report } = view.extension.settings.placement.place(&seats(next), next);
         let needed = topology.keyspaces.iter().map(|keyspace| usize::from(keyspace.r.max(keyspace.w))).max();
         let (staying, copies) = (claimants.members.len(), n.min(claimants.members.len()));
         DeparturePlan {
@@ -148,6 +196,8 @@ impl DeparturePlan {
             moved: report.moved,
             most_held: report.shares.iter().map(|share| share.replicas).max().unwrap_or(0),
             at_risk: 0,
+            basis: Basis::of(topology),
+            shifts: forecast::shifts(next, &owners),
         }
     }
 }
@@ -283,7 +333,7 @@ mod tests {
     use alloc::sync::Arc;
 
     fn departure(member: u16, how: Leave) -> Departure {
-        Departure { member: MemberId(member), how }
+        Departure::new(MemberId(member), how)
     }
 
     #[test]
@@ -305,7 +355,7 @@ mod tests {
         topology.partitions.iter_mut().zip(owners).for_each(|(state, owners)| state.owners = owners);
         view.view.topology = Arc::new(topology);
         Arc::make_mut(&mut view.extension).settings.placement = ring;
-        let plan = Assignment { member: MemberId(1), what: Assigned::Successor("n5".into()) }.plan(&view);
+        let plan = Assignment::new(MemberId(1), Assigned::Successor("n5".into())).plan(&view);
         // n1 has 37 partitions. n5 stands elsewhere on the ring, so the others get copies too.
         assert_eq!(plan.map(|plan| (plan.partitions, plan.moved)), Ok((64, 64)));
     }

@@ -18,7 +18,7 @@ use super::departure::{Departure, Leave, loss_obstacle};
 use super::inheritance::Inheritance;
 use super::keyspaces::KeyspaceRequest;
 use super::learners;
-use super::moves::reclaim;
+use super::moves::{former_copies, reclaim};
 use super::newcomers::call_off;
 use super::reports::{Reports, Subject, holds};
 use super::safeguards::extend;
@@ -131,7 +131,7 @@ impl Requests<'_> {
     /// Whether a member may leave now.
     fn may_leave(&self, topology: &Topology, departure: &Departure) -> bool {
         let is_down = |id| self.is_down(id);
-        if departure.is_under_way(topology) {
+        if departure.is_under_way(topology) || departure.basis.is_some_and(|basis| !basis.holds(topology)) {
             return false;
         }
         if self.sabotage.is(Bug::JoinerCannotDrain)
@@ -176,7 +176,7 @@ impl Requests<'_> {
             () if self.is_down(member) => return None,
             () => Leave::Drain,
         };
-        Some(Departure { member, how })
+        Some(Departure::new(member, how))
     }
     /// Whether a newcomer would come too early to take the seats of the member that it is to replace.
     fn is_early(&self, topology: &Topology, request: &JoinRequest) -> bool {
@@ -205,6 +205,7 @@ impl Requests<'_> {
     fn can_assign(&self, topology: &Topology, assignment: &Assignment) -> bool {
         let is_early = matches!(assignment.what, Assigned::Zone(_)) && self.awaits_refill(topology);
         !is_early
+            && assignment.basis.is_none_or(|basis| basis.holds(topology))
             && !assignment.is_done(topology)
             && assignment.obstacle(topology, |id| self.is_down(id)).is_none()
     }
@@ -332,6 +333,7 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
     if fence::is_needed((topology, requests.extension), (&next, &extension)) {
         next.partitions.iter_mut().for_each(|state| state.since = next.epoch);
     }
+    extension.former_copies = former_copies(&next, topology, requests.extension);
     extension.newcomers = requests.next_newcomers((&next, &extension), topology);
     extension.voters = requests.next_voters(&next, &extension.newcomers);
     let is_changed = next.members != topology.members

@@ -3,6 +3,7 @@
 //! - `admission` says who may join, and `newcomers` calls off joins that cannot finish.
 //! - `learners` says when the new owners of a partition get their votes.
 //! - `departure` says who may leave, and `away` whether the others can do without a member's data.
+//!   `forecast` says how full their disks would be.
 //! - `assignment`, `keyspaces`, `setting` and `users` are requests of operators, which `repeated` keeps.
 //! - `reports` keeps what shards say, and `protocol_gate` whether all members speak the newest protocol.
 //! - `moves` turns a claim into moves. `room` knows the members' disks, and `waiting` puts off the moves that do not fit.
@@ -17,6 +18,7 @@ pub mod assignment;
 pub mod away;
 pub mod departure;
 pub mod evolution;
+pub mod forecast;
 pub mod inheritance;
 pub mod keyspaces;
 pub mod learners;

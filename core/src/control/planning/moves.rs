@@ -42,3 +42,13 @@ pub(super) fn seats(topology: &Topology) -> Vec<Vec<MemberId>> {
     };
     topology.partitions.iter().map(seats).collect()
 }
+
+/// Returns [`Extension::former_copies`] for `next`, which follows `topology` and its `extension`.
+pub(super) fn former_copies(next: &Topology, topology: &Topology, extension: &Extension) -> u8 {
+    let widths = topology.partitions.iter().map(|state| state.owners.len());
+    let had = widths.max().unwrap_or(0).max(usize::from(extension.former_copies));
+    let is_short = next.members.iter().filter(|member| !member.leaving).count() < had;
+    // A join may still be called off.
+    let is_growing = extension.former_copies > 0 && next.partitions.iter().any(|it| it.owners.len() < had);
+    if extension.allows_protocol_7() && (is_short || is_growing) { had as u8 } else { 0 }
+}

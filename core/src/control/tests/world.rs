@@ -326,7 +326,7 @@ impl World {
     pub fn depart(&mut self, asked: usize, leaver: usize, how: Leave) {
         let member = self.view(asked).and_then(|view| view.topology.member_named(&format!("n{leaver}")));
         if let Some(member) = member.map(|member| member.id) {
-            self.feed(asked, Input::Depart(Departure { member, how }));
+            self.feed(asked, Input::Depart(Departure::new(member, how)));
         }
     }
     /// An operator asks the node at `asked` once for settings of a keyspace.

@@ -14,7 +14,7 @@ fn three_zones() -> World {
         world.start_all(1);
         world.run(2_000);
         let what = Assigned::Zone(format!("z{}", node / 4));
-        world.feed(0, Input::Assign(Assignment { member: world.member(node), what }));
+        world.feed(0, Input::Assign(Assignment::new(world.member(node), what)));
         world.run(2_000);
     }
     world.expect_settled();

@@ -48,7 +48,7 @@ fn no_room_to_join(view: &ClusterView, facts: &Facts) -> Option<NoRoom> {
 /// Says what the refill of this node waits for.
 fn awaited(view: &ClusterView) -> String {
     let topology = &*view.topology;
-    let refill = Departure { member: view.me, how: Leave::Refill };
+    let refill = Departure::new(view.me, Leave::Refill);
     if let Some(obstacle) = refill.obstacle(topology, |id| view.liveness_of(id) == Liveness::Down) {
         return format!("once that is safe ({})", obstacle.why);
     }

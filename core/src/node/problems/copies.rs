@@ -35,3 +35,11 @@ pub(super) fn crowded_zones(view: &ClusterView, facts: &Facts) -> Option<Problem
     );
     (count > 0).then(|| Problem::new(Code::ZoneCrowded, Severity::Warning, message, Remedy::AwaitSpread))
 }
+
+/// Members have left, and too few stay for the copies that each key had. A cluster that was never larger is not listed.
+pub(super) fn too_few_members(view: &ClusterView) -> Option<Problem> {
+    let staying = view.topology.members.iter().filter(|member| !member.leaving).count();
+    let had = usize::from(view.extension.former_copies);
+    let message = format!("too few members are left for {had} copies of each key: it has only {staying}");
+    (staying < had).then(|| Problem::new(Code::TooFewMembers, Severity::Warning, message, Remedy::AddNode))
+}

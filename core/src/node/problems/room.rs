@@ -1,9 +1,15 @@
 //! The problems of disks that are too small for what moves to them.
 
 use super::{Code, Facts, Problem, Severity};
+use crate::base::{MemberId, Order, PartitionId};
+use crate::control::{DeparturePlan, DiskForecast};
 use crate::node::remedy::Remedy;
-use crate::ring::{ClusterView, Member};
+use crate::ring::{ClusterView, Member, zones};
 use alloc::{format, vec::Vec};
+
+/// The loss of so many members is worked out, and of at most so many in one zone. Each takes a claim.
+const LOSS_COUNT_MAX: usize = 8;
+const LOSSES_IN_ZONE_MAX: usize = 2;
 
 /// One problem for each member that moves wait for. Before the gate a move cannot be put off, so it only stands still.
 pub(super) fn waiting_moves(view: &ClusterView, facts: &Facts) -> Vec<Problem> {
@@ -27,4 +33,44 @@ pub(super) fn waiting_moves(view: &ClusterView, facts: &Facts) -> Vec<Problem> {
         (count > 0).then(|| Problem::new(Code::MoveLacksRoom, Severity::Warning, message, remedy))
     };
     topology.members.iter().filter_map(problem).collect()
+}
+
+/// The others could not take the share of a member. It is judged while no partition moves.
+pub(super) fn no_spare_room(view: &ClusterView, facts: &Facts) -> Option<Problem> {
+    let (topology, disks) = (&*view.topology, &*facts.disks);
+    if disks.members.is_empty() || view.extension.moving_count(topology) > 0 {
+        return None;
+    }
+    let (lost, shortage) = largest_holders(view, facts).into_iter().find_map(|lost| {
+        let forecast = DeparturePlan::without(view, lost).forecast(topology, disks);
+        Some((topology.member(lost)?.name.clone(), DiskForecast::shortage(&forecast)?))
+    })?;
+    // The figures differ from node to node, and the status shows equal messages once.
+    let message = "if a member were lost, the others would have no room for its share".into();
+    Some(Problem::new(Code::NoSpareRoom, Severity::Warning, message, Remedy::AddRoom { lost, shortage }))
+}
+
+/// Returns the members that hold most, unless each disk could take all of theirs.
+fn largest_holders(view: &ClusterView, facts: &Facts) -> Vec<MemberId> {
+    let (topology, disks) = (&*view.topology, &*facts.disks);
+    let mut holders: Vec<(u64, MemberId)> = topology.members.iter().map(|member| (0, member.id)).collect();
+    for (partition, state) in (0..).map(PartitionId).zip(&topology.partitions) {
+        let bytes = disks.bytes_of(topology, partition).unwrap_or(0);
+        for owner in &state.owners {
+            if let Ok(at) = holders.binary_search_by_key(owner, |(_, id)| *id) {
+                holders[at].0 = holders[at].0.saturating_add(bytes);
+            }
+        }
+    }
+    holders.retain(|(bytes, _)| disks.members.values().any(|disk| disk.space.missing_bytes(*bytes, 0) > 0));
+    holders.order();
+    let mut largest: Vec<MemberId> = Vec::new();
+    for (_, id) in holders.into_iter().rev() {
+        let zone = zones::zone_of(topology, id);
+        let beside = largest.iter().filter(|it| zones::is_same_zone(zones::zone_of(topology, **it), zone));
+        if beside.count() < LOSSES_IN_ZONE_MAX && largest.len() < LOSS_COUNT_MAX {
+            largest.push(id);
+        }
+    }
+    largest
 }

@@ -175,8 +175,10 @@ impl World {
         {
             return Some(format!("a refused write has left its stamp: {}", problem.message));
         }
+        let copies = usize::from(self.cluster.options.n);
         let is_lasting = |problem: &&Problem| {
             is_held_up(problem)
+                || (problem.code == Code::TooFewMembers && first.topology.members.len() < copies)
                 || self.cluster.hosts.iter().any(|host| {
                     host.offset_ms != 0
                         && problem.code != Code::LossNotAccepted

@@ -88,12 +88,12 @@ impl World {
             return [const { None }; 2];
         };
         let assign = |what: Assigned| {
-            let assignment = Assignment { member, what };
+            let assignment = Assignment::new(member, what);
             (!assignment.is_done(topology)).then_some(Input::Assign(assignment))
         };
         let leave = match host.leaving {
             Some(Leaving::Wished(Way::Leave(how))) => {
-                let departure = Departure { member, how };
+                let departure = Departure::new(member, how);
                 (!departure.is_under_way(topology)).then_some(Input::Depart(departure))
             }
             Some(Leaving::Wished(Way::Replaced(by))) => {
@@ -121,7 +121,7 @@ impl World {
                 continue;
             };
             if now.since(*host.down_since.get_or_insert(now)) >= away_max {
-                let departure = Departure { member, how: Leave::Away };
+                let departure = Departure::new(member, Leave::Away);
                 if !departure.is_under_way(&view.topology) {
                     self.ask_another(NodeIndex(index as u8), Input::Depart(departure));
                 }
@@ -145,7 +145,7 @@ impl World {
         let Some(Leaving::Wished(Way::Leave(how @ Leave::Remove { .. }))) = host.leaving else { return true };
         let Some((_, view)) = self.cluster.best_view() else { return false };
         let member = view.topology.member_named(&host.name).map(|member| member.id);
-        member.is_none_or(|member| Departure { member, how }.is_under_way(&view.topology))
+        member.is_none_or(|member| Departure::new(member, how).is_under_way(&view.topology))
     }
 
     /// If the cluster has called off the join of a node that it refuses, the operator starts it with an empty folder, as its log says.

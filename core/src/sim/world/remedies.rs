@@ -68,8 +68,7 @@ impl World {
             Remedy::ChooseCluster { .. } => return self.end_other_clusters(),
             Remedy::StartOrRemove(name) => match view.topology.member_named(name) {
                 Some(member) if self.host_of(member).is_none() && !self.start_members(&view) => {
-                    let removal =
-                        |accept_loss| Departure { member: member.id, how: Leave::Remove { accept_loss } };
+                    let removal = |accept_loss| Departure::new(member.id, Leave::Remove { accept_loss });
                     // No new disk can take the place of a member that leaves, so the operator does what the refusal says.
                     let is_forced = member.leaving
                         && removal(false).plan(&view).is_err_and(|it| it.why.contains("--accept-loss"));
@@ -110,6 +109,8 @@ impl World {
             | Remedy::CorrectOwnClock
             | Remedy::CorrectWrongClock
             | Remedy::CheckClocksOrMove => {}
+            // The script says which machines there are.
+            Remedy::AddRoom { .. } | Remedy::AddNode => {}
             // Only a server has these problems.
             Remedy::FinishUpgrade
             | Remedy::CorrectFile
