@@ -141,7 +141,7 @@ impl Batch {
         writer.raw(key);
         writer.raw(value);
     }
-    pub(super) fn as_bytes(&self) -> &[u8] {
+    pub(crate) fn as_bytes(&self) -> &[u8] {
         &self.bytes
     }
     /// The key of the record from which it takes values.

@@ -314,7 +314,9 @@ impl Db {
         self.compact_if_newly_low(was_low);
         admitted
     }
-    fn unflushed_bytes(&self) -> u64 {
+
+    /// Bytes in memtables.
+    pub(crate) fn unflushed_bytes(&self) -> u64 {
         self.memtables().map(Memtable::bytes).sum()
     }
 

@@ -19,7 +19,7 @@ const IN_TRANSIT_PART: u64 = 6;
 pub struct DiskSpace {
     /// Its size.
     pub total_bytes: u64,
-    /// What is free.
+    /// What is free. Members also count what their kept steps would give way.
     pub free_bytes: u64,
     /// A move to this disk stops when no more than this is free. The rest is for clients, and for the reserve.
     pub floor_bytes: u64,
@@ -36,6 +36,8 @@ pub struct ShardUse {
     pub epoch: Epoch,
     /// Of the disk that all shards share.
     pub space: DiskSpace,
+    /// What its kept steps would give way to a move.
+    pub spare_bytes: u64,
     /// The bytes of each partition of which it holds anything, sorted.
     pub partitions: Vec<(PartitionId, u64)>,
     /// Set if it has stopped receiving partitions for lack of room, and that has lasted.

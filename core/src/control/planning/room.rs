@@ -7,7 +7,7 @@
 use super::waiting::{RoomRequest, Wish};
 use crate::base::{MemberId, Micros, Order, PartitionId, VecMap};
 use crate::control::consensus::decided::Current;
-use crate::ring::{DiskUse, Disks, LARGE_COUNT_MAX, ShardUse, Stop, Topology};
+use crate::ring::{DiskSpace, DiskUse, Disks, LARGE_COUNT_MAX, ShardUse, Stop, Topology};
 use alloc::{sync::Arc, vec::Vec};
 
 /// A member is told of a change of this node's disk at most so often.
@@ -104,8 +104,12 @@ impl Room {
             self.corrections.clear();
         }
         self.told.retain(|id, _| topology.member(*id).is_some());
-        if self.disks.members.keys().any(|id| topology.member(*id).is_none()) {
-            Arc::make_mut(&mut self.disks).members.retain(|id, _| topology.member(*id).is_some());
+        let has_same_disk = |id: &MemberId| {
+            let store = |topology: &Topology| topology.member(*id).map(|member| member.store);
+            before.is_some_and(|before| store(&before.topology) == store(topology))
+        };
+        if !self.disks.members.keys().all(has_same_disk) {
+            Arc::make_mut(&mut self.disks).members.retain(|id, _| has_same_disk(id));
         }
     }
 
@@ -159,7 +163,7 @@ impl Room {
         let estimate = self.disks.bytes_of(topology, partition).unwrap_or(0);
         let pages =
             self.stops(topology).filter(|stop| stop.partition == partition).map(|stop| stop.page_bytes);
-        let seen = self.held_bytes(partition) + pages.sum::<u64>();
+        let seen = self.held_bytes(partition) + 2 * pages.sum::<u64>();
         let earlier = self.corrections.get(&partition).map_or(0, |it| it.at(estimate));
         let bytes = estimate.max(seen).max(earlier.saturating_add(earlier.div_ceil(RAISE_PART)));
         self.corrections.insert(partition, Correction { bytes, estimate });
@@ -181,9 +185,11 @@ impl Room {
         let needed_bytes =
             open.iter().fold(0, |sum, id| self.needed_bytes(topology, *id).saturating_add(sum));
         let held_bytes = open.iter().map(|id| self.held_bytes(*id)).sum();
-        let missing_bytes = fullest.space.missing_bytes(needed_bytes, held_bytes).max(1);
+        let spare_bytes: u64 = self.shards.values().map(|report| report.spare_bytes).sum();
+        let space = DiskSpace { free_bytes: fullest.space.free_bytes + spare_bytes, ..fullest.space };
+        let missing_bytes = space.missing_bytes(needed_bytes, held_bytes).max(1);
         let missing_bytes = (!open.is_empty()).then_some(missing_bytes);
-        Some(DiskUse { space: fullest.space, usual_bytes, large, missing_bytes })
+        Some(DiskUse { space, usual_bytes, large, missing_bytes })
     }
 }
 

@@ -52,15 +52,18 @@ impl Context {
         journal: Option<KeyspaceId>,
         bytes: u64,
     ) -> bool {
-        let is_gained = self.partition(partition).is_gained_by(self.me());
-        let Some(space) = self.store.space_for_moves().filter(|_| is_gained) else { return true };
+        if !self.partition(partition).is_gained_by(self.me()) {
+            return true;
+        }
         let (stop, since) = match self.status.stop {
             Some((earlier, since)) if earlier.page_bytes >= bytes => (earlier, since),
             _ => (Stop { partition, page_bytes: bytes, journal }, self.now().mono),
         };
-        let has_room = space.free_bytes >= space.floor_bytes + stop.page_bytes
-            && !self.store.lacks_space_for(stop.page_bytes);
+        let has_room = self.store.has_room_for_move(stop.page_bytes);
         self.status.stop = (!has_room).then_some((stop, since));
+        if has_room {
+            self.store.on_move_page(bytes);
+        }
         has_room
     }
 

@@ -47,6 +47,8 @@ impl RoomReports {
         let held: Vec<_> = held.collect();
         let (shard, shard_count, epoch) = (cx.config().shard, cx.config().shard_count, cx.epoch());
         let partitions = cx.store.partition_sizes(held.into_iter());
-        cx.tell_control(ToControl::Disk(ShardUse { shard, shard_count, epoch, space, partitions, stop }));
+        let spare_bytes = cx.store.spare_bytes();
+        let report = ShardUse { shard, shard_count, epoch, space, spare_bytes, partitions, stop };
+        cx.tell_control(ToControl::Disk(report));
     }
 }

@@ -8,7 +8,7 @@
 //! - `journal` is what an owner holds of a strong keyspace's partition. `steps` changes that, and `copies` copies it.
 //! - `reads`, `page` and `durable` queue those who wait for a value, a page or the log. `prefetch` warms the caches.
 //! - `engine` turns the engine's log writes and jobs into outputs, and `space` looks after a disk that fills up.
-//!   `sizes` estimates what each partition takes there.
+//!   `sizes` estimates what each partition takes there, and `reclaim` has kept steps give way to writes.
 //! - Derived: `trees` (each a `tree` with its `expiries`), and the ledger of `hints`. A start takes the trees from a
 //!   `checkpoint` and each `tree_change` since, or has to `rebuild` them.
 //! - `repaired` keeps how far each of the `groups` of partitions is repaired, and `actors` gives dots.
@@ -34,6 +34,7 @@ mod slices;
 mod steps;
 
 mod engine;
+mod reclaim;
 mod sizes;
 mod space;
 
@@ -620,6 +621,12 @@ impl Store {
     }
     #[cold]
     fn write_in_reserve(&mut self, purpose: Purpose, refusal: lsm::Error) -> Result<Ticket, lsm::Error> {
+        if purpose == Purpose::Adding
+            && refusal == lsm::Error::NoSpace
+            && self.awaits_space(self.batch.as_bytes().len() as u64)
+        {
+            return Err(lsm::Error::Overloaded);
+        }
         if purpose == Purpose::Adding || self.sabotage.is(Bug::LowDiskRefusesAll) {
             return Err(refusal);
         }

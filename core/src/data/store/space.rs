@@ -3,6 +3,7 @@
 //! The engine decides which writes fit (`lsm/reserve.rs`).
 
 use super::journal::Journal;
+use super::reclaim::Reclaim;
 use super::{RECORD_OVERHEAD_BYTES, Record, Store, group_of, sizes};
 use crate::base::{Micros, PartitionId};
 use crate::data::io::{DiskReport, Outbox, Work};
@@ -24,6 +25,8 @@ const HIDDEN_BYTES_MIN: u64 = 4 << 20;
 const IDLE: Micros = Micros::from_secs(10);
 /// While a move lacks room, it is enough that they hide this part of the data.
 const HIDDEN_PART_FOR_MOVES: u64 = 16;
+/// Writes wait for the space of kept steps if that is at least this part of the reserve.
+const RECLAIMED_PART: u64 = 16;
 /// Removals are flushed once none has come for so long: what they remove is on the disk until then.
 const FLUSH_AFTER: Micros = Micros::from_secs(15);
 /// A group that gets no repair for so long lets another one use the reserve.
@@ -46,8 +49,13 @@ pub struct Disk {
     unflushed: (u64, Micros),
     /// The group whose repairs may use the reserve, and until when.
     repairing: (u8, Micros),
+    /// The bytes of moves that were stored since the last measurement began.
+    unmeasured_bytes: u64,
+    /// Those of them that the measurement under way will show.
+    measured_bytes: u64,
     /// The latest estimate of what each partition takes, sorted.
     sizes: Vec<(PartitionId, u64)>,
+    pub(super) reclaim: Reclaim,
 }
 
 impl Disk {
@@ -100,6 +108,26 @@ impl Store {
         Some(DiskSpace { total_bytes, free_bytes, floor_bytes: reserve_bytes + reserve_bytes / 2 })
     }
 
+    /// Whether so many more bytes of a move stay above that floor. A write takes its bytes twice: in the log, and in a table. The
+    /// other shards are taken to receive as much as this one.
+    pub fn has_room_for_move(&mut self, bytes: u64) -> bool {
+        let Some(DiskSpace { free_bytes, floor_bytes, .. }) = self.space_for_moves() else { return true };
+        let coming_bytes = self.db.unflushed_bytes() + 2 * self.disk.unmeasured_bytes;
+        free_bytes >= floor_bytes + coming_bytes * u64::from(self.disk.shard_count) + 2 * bytes
+            && !self.lacks_space_for(bytes)
+    }
+
+    /// Notes that so many bytes of a move are about to be stored.
+    pub fn on_move_page(&mut self, bytes: u64) {
+        self.disk.unmeasured_bytes += bytes;
+    }
+
+    /// Returns about what kept steps would free as a move fills the disk. They take no more than is free above the reserve.
+    pub fn spare_bytes(&self) -> u64 {
+        let kept_bytes: u64 = self.journals().iter().map(|(_, journal)| journal.state.kept_bytes).sum();
+        self.on_disk(kept_bytes.saturating_sub(self.disk().reserve_bytes / 2))
+    }
+
     /// Estimates what each of these partitions takes on the disk. They are sorted.
     pub fn partition_sizes(
         &mut self,
@@ -125,6 +153,7 @@ impl Store {
     pub(super) fn measure(&mut self, out: &mut Outbox) -> bool {
         let starts = self.disk.space.is_some() && !core::mem::replace(&mut self.disk.is_measuring, true);
         if starts {
+            self.disk.measured_bytes = self.disk.unmeasured_bytes;
             out.start(Work::Measure);
         }
         starts
@@ -132,6 +161,7 @@ impl Store {
     /// A measurement that has failed leaves the one before it in force.
     pub fn on_measured(&mut self, space: Option<Space>) {
         self.disk.is_measuring = false;
+        self.disk.unmeasured_bytes -= core::mem::take(&mut self.disk.measured_bytes);
         self.disk.space = space.or(self.disk.space);
         if let Some(space) = self.disk.space {
             self.db.set_space(space, self.disk.shard_count);
@@ -139,6 +169,9 @@ impl Store {
     }
     /// Has the disk measured, and compacts all levels if that frees enough.
     pub(super) fn tend_space(&mut self, out: &mut Outbox, now: Micros) {
+        if !self.is_compacting() && !self.db.wants_space() && !self.disk.is_measuring {
+            self.disk.reclaim.on_compacted();
+        }
         self.measure(out);
         if let Some(bytes) = self.unexplained_bytes.take_if(|_| !self.rebuild.is_under_way()) {
             let states = self.journals().iter().map(|(_, journal)| &journal.state);
@@ -167,7 +200,7 @@ impl Store {
         let free_bytes = disk.space.map_or(u64::MAX, |space| space.free_bytes / u64::from(disk.shard_count));
         let is_worth_it =
             (is_idle || hidden > free_bytes / HIDDEN_PART) && hidden >= db.stored_bytes() / HIDDEN_PART;
-        if (is_needed || is_worth_it) && !db.is_compacting() {
+        if (is_needed || is_worth_it || disk.reclaim.wants_compaction()) && !db.is_compacting() {
             self.compact();
         }
     }
@@ -186,6 +219,7 @@ impl Store {
     /// Compacts all levels.
     pub fn compact(&mut self) {
         self.hidden_bytes = 0;
+        self.disk.reclaim.on_compaction_begun();
         self.db.compact();
     }
     pub fn is_compacting(&self) -> bool {
@@ -218,7 +252,24 @@ impl Store {
     pub fn lacks_space_for(&mut self, bytes: u64) -> bool {
         self.db.has_space_for(Purpose::Adding, bytes) == Err(lsm::Error::NoSpace)
     }
-    /// The same for a write that may use the reserve.
+
+    /// Whether new data that finds no space should wait, because kept steps are giving way to it.
+    pub fn awaits_space(&mut self, bytes: u64) -> bool {
+        let DiskReport { state, space, reserve_bytes } = self.disk();
+        let Some(space) = space.filter(|_| state != lsm::DiskState::Full) else { return false };
+        // Each shard frees its share. A write takes its bytes twice: in the log, and in a table.
+        let missing_bytes = (lsm::resume_bytes(reserve_bytes) + 2 * bytes).saturating_sub(space.free_bytes);
+        self.disk
+            .reclaim
+            .ask((missing_bytes / u64::from(self.disk.shard_count)).max(self.reclaimed_bytes_min()))
+    }
+
+    /// Fewer bytes of kept steps are not worth a wait.
+    pub(super) fn reclaimed_bytes_min(&self) -> u64 {
+        (self.disk().reserve_bytes / RECLAIMED_PART / u64::from(self.disk.shard_count.max(1))).max(1)
+    }
+
+    /// Whether the disk is too full for a write that may use the reserve.
     pub fn lacks_reserve_for(&mut self, purpose: Purpose, bytes: u64) -> bool {
         self.db.is_beyond_room(bytes) || self.db.has_space_for(purpose, bytes) == Err(lsm::Error::NoSpace)
     }

@@ -186,7 +186,8 @@ impl Store {
         let (mut state, held) =
             (journal.state.clone(), journal.accepted.get(&index).map(|(_, held)| held.id));
         let was_sliced = journal.applying.is_some();
-        let mut freed_bytes = step.freed_bytes + self.push_dropped(id, &mut state, truncate_to);
+        let dropped_bytes = self.push_dropped(id, &mut state, truncate_to);
+        let mut freed_bytes = step.freed_bytes + dropped_bytes;
         if truncate_to < index {
             if held != Some(step.id) {
                 self.push_step(id, step.id.name, step);
@@ -219,6 +220,10 @@ impl Store {
         let applied = journal.accepted.remove(&index);
         self.journals.accepted_bytes -= applied.map_or(0, |(_, step)| step.bytes().len() as u64);
         self.hidden_bytes += freed_bytes;
+        // Steps go one by one all the time, and the usual compactions free those.
+        if dropped_bytes > 0 && dropped_bytes >= self.reclaimed_bytes_min() {
+            self.disk.reclaim.on_dropped(dropped_bytes);
+        }
         Ok(())
     }
     /// Whether [`Store::apply_alone`] may be used: nobody needs the steps of this journal.
@@ -323,6 +328,7 @@ impl Store {
             let truncate_to = journal.applied().index - journal.state.kept_count / 2;
             journal.pinned.iter_mut().for_each(|pin| pin.release(truncate_to));
             self.drop_steps(id, truncate_to);
+            self.disk.reclaim.on_dropped(bytes - self.journal(id).state.kept_bytes);
             excess = excess.saturating_sub(bytes / 2);
             if excess == 0 {
                 break;
@@ -331,6 +337,10 @@ impl Store {
         if wants_compaction && !self.is_compacting() {
             self.compact();
         }
+        let kept_bytes: u64 = self.journals.all.iter().map(|(_, it)| it.state.kept_bytes).sum();
+        let excess_bytes =
+            kept_bytes.saturating_sub(kept_bytes_min.min(self.disk().reserve_bytes / KEPT_PART));
+        self.disk.reclaim.tick(now, excess_bytes, self.reclaimed_bytes_min());
     }
 
     /// Returns how many bytes of steps may be kept, and whether the free space sets that limit. Steps are kept
@@ -339,7 +349,9 @@ impl Store {
         let DiskReport { state, space, reserve_bytes } = self.disk();
         let (least, free_bytes) = match (state, space) {
             (lsm::DiskState::Full, _) => return (0, false),
-            (lsm::DiskState::Low, _) => return (least.min(reserve_bytes / KEPT_PART), false),
+            _ if state == lsm::DiskState::Low || self.disk.reclaim.is_wanted() => {
+                return (least.min(reserve_bytes / KEPT_PART), false);
+            }
             (_, Some(space)) => {
                 (least.min(reserve_bytes / 2), space.free_bytes.saturating_sub(reserve_bytes))
             }

@@ -202,7 +202,9 @@ impl Acceptor {
             && is_sliced(step, cx.config().slice_changes)
             && cx.store.lacks_space_to_slice(step, purpose)
         {
-            leader.refuse(cx, RefusedWhy::DiskFull);
+            let bytes = (step.bytes().len() + step.change_size().1) as u64;
+            let waits = purpose == Purpose::Adding && cx.store.awaits_space(bytes);
+            leader.refuse(cx, if waits { RefusedWhy::Overloaded } else { RefusedWhy::DiskFull });
             return None;
         }
         Some(purpose)

@@ -428,7 +428,10 @@ impl Follower {
             }
             None => journal.positions.push(Position { member, applied: applied.index, safe }),
         }
-        let others = state.owners.iter().chain(&state.next).filter(|owner| **owner != cx.me());
+        // A removed member stays an owner while its move waits for room, and never fetches a step.
+        let is_given_up = |id: MemberId| cx.view().topology.member(id).is_some_and(|it| it.is_given_up());
+        let others =
+            state.owners.iter().chain(&state.next).filter(|it| **it != cx.me() && !is_given_up(**it));
         let slowest = others.map(|owner| journal.position_of(*owner).map_or(0, |it| it.safe)).min();
         journal.truncate_to = journal.truncate_to.max(slowest.unwrap_or(0));
     }

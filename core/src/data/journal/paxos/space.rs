@@ -42,9 +42,10 @@ pub fn needs_space(step: &Step, is_recovered: bool) -> bool {
 /// Whether this node has no space for a new step, and should not propose it.
 pub fn lacks_own_space(cx: &mut Context, step: &Step) -> bool {
     let slice_bytes = if is_sliced(step, cx.config().slice_changes) { step.change_size().1 } else { 0 };
+    let bytes = (step.bytes().len() + slice_bytes) as u64;
     needs_space(step, false)
         && match step.adds {
-            true => cx.store.lacks_space_for((step.bytes().len() + slice_bytes) as u64),
+            true => cx.store.lacks_space_for(bytes) && !cx.store.awaits_space(bytes),
             false => cx.store.lacks_reserve_for(purpose_of_vote(step, false), step.bytes().len() as u64),
         }
 }
