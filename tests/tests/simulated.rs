@@ -134,7 +134,9 @@ fn an_empty_partition_of_a_removed_owner_does_not_wait_for_the_copy_of_another()
 #[test]
 fn two_owners_without_room_do_not_slow_their_partition_down() {
     const POP_COUNT: usize = 500;
-    let mut scene = Scene::new(Options { memtable_bytes: 32 << 10, ..Options::calm(1, 3) }, "at 0s single");
+    let sizes: String = (0..3).map(|node| format!("at 0s size n{node} 134217728\n")).collect();
+    let options = Options { memtable_bytes: 32 << 10, ..Options::calm(1, 3) };
+    let mut scene = Scene::new(options, &format!("{sizes}at 0s single"));
     let [first, second, third] = scene.owners_of("jobs")[..] else { panic!("a key has three owners") };
     for _ in 0..POP_COUNT {
         let element = scene.noise(700);
