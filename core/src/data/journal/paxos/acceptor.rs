@@ -33,13 +33,26 @@ use alloc::boxed::Box;
 
 /// A step of up to this size may use the whole reserve of a low disk, for it may delete much.
 const SHORT_STEP_BYTES: usize = 1 << 10;
+/// A vote is withheld at least once in so many steps, to find out whether it is still needed.
+const CREDIT_MAX: u64 = 256;
 
 #[derive(Debug, Clone)]
 pub struct Acceptor {
     /// Votes that wait for the disk.
     unsynced: Unsynced,
-    /// The last step of each journal that got no vote because the disk is low, and when it first came.
-    withheld: ByJournal<(StepId, Micros)>,
+    withheld: ByJournal<Withheld>,
+}
+
+/// The votes that a low disk with a gap holds back in one journal.
+#[derive(Debug, Clone, Default)]
+struct Withheld {
+    /// The last step that got no vote at once, and when it first came.
+    step: StepId,
+    since: Micros,
+    /// So many steps after that one get their vote at once, because its vote was needed. 0 while it was not.
+    credit: u64,
+    /// The credit of the step before it.
+    earlier_credit: u64,
 }
 
 /// Whether the acceptor may vote under a ballot without breaking its promise.
@@ -215,11 +228,20 @@ impl Acceptor {
     /// This owner has a low disk and a gap, so it can store steps but not apply them. If it voted at once,
     /// the leader would go on at its pace, and leave the other owners behind too. The steps that they lack
     /// would be dropped, and a low disk has no room for a snapshot.
+    ///
+    /// But if two owners do so, each step would wait. So a vote that was needed lets the next steps pass, and
+    /// twice as many each time in a row.
     fn is_vote_needed(&mut self, id: JournalId, step: StepId, now: Micros) -> bool {
-        let (withheld, since) = self.withheld.get_mut(id);
-        if *withheld != step {
-            (*withheld, *since) = (step, now);
+        let withheld = self.withheld.get_mut(id);
+        if withheld.credit > 0 && step.index <= withheld.step.index + withheld.credit {
+            return true;
         }
-        *since + VOTE_WITHHELD_FOR <= now
+        if withheld.step != step {
+            *withheld = Withheld { step, since: now, credit: 0, earlier_credit: withheld.credit };
+        }
+        if withheld.since + VOTE_WITHHELD_FOR <= now {
+            withheld.credit = (2 * withheld.earlier_credit).clamp(1, CREDIT_MAX);
+        }
+        withheld.credit > 0
     }
 }
