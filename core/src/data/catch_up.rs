@@ -47,6 +47,8 @@ pub struct Standing {
     pub progress: Option<Progress>,
     /// A copy does not fit its disk.
     pub no_room: Option<NoRoom>,
+    /// A value of this size, which other owners have, does not fit its disk.
+    pub unstored_bytes: Option<u64>,
 }
 
 /// How much a node has received of the data that it lacks. Sizes are those before compression.
@@ -87,6 +89,7 @@ impl Standing {
             is_receiving: one.is_receiving || other.is_receiving,
             progress: Progress::sum(one.progress, other.progress),
             no_room: one.no_room.into_iter().chain(other.no_room).max_by_key(|it| it.missing_bytes),
+            unstored_bytes: one.unstored_bytes.max(other.unstored_bytes),
         };
         shards.into_iter().reduce(add).unwrap_or_default()
     }

@@ -153,6 +153,7 @@ impl Parts {
             is_catching_up: of_journals.is_catching_up || awaits_hints,
             is_receiving: of_journals.is_receiving || self.repair.is_pulling(),
             progress: self.repair.progress().filter(|_| of_journals.no_room.is_none()),
+            unstored_bytes: cx.status.unstored_bytes(cx.now().mono),
             ..of_journals
         }
     }

@@ -84,11 +84,13 @@ pub enum Code {
     NoSpareRoom,
     /// Members have left, and fewer stay than each key had copies.
     TooFewMembers,
+    /// A value that other owners have does not fit the disk.
+    NoRoomForValue,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 24] = {
+    pub const ALL: [Code; 25] = {
         use Code::*;
         [
             NoMember,
@@ -115,6 +117,7 @@ impl Code {
             MoveLacksRoom,
             NoSpareRoom,
             TooFewMembers,
+            NoRoomForValue,
         ]
     };
 
@@ -145,6 +148,7 @@ impl Code {
             Code::MoveLacksRoom => "move-lacks-room",
             Code::NoSpareRoom => "no-spare-room",
             Code::TooFewMembers => "too-few-members",
+            Code::NoRoomForValue => "no-room-for-value",
         }
     }
 }
@@ -312,6 +316,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
             list.0.extend(copies::crowded_zones(view, facts));
             list.0.extend(room::waiting_moves(view, facts));
             list.0.extend(room::no_spare_room(view, facts));
+            list.0.extend(room::unstored_value(facts));
             list.0.extend(copies::too_few_members(view));
             list.of_clocks(now, view, &facts.name);
             list.of_removal(now, view, facts);

@@ -65,6 +65,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("zone-crowded", "warning", "KvorumProblem"),
     ("move-lacks-room", "warning", "KvorumProblem"),
     ("no-spare-room", "warning", "KvorumProblem"),
+    ("no-room-for-value", "warning", "KvorumProblem"),
     ("too-few-members", "warning", "KvorumProblem"),
 ];
 

@@ -11,6 +11,7 @@ use crate::base::{Bug, MemberId};
 use crate::data::context::{Ack, Context, Origin, refusal_of};
 use crate::data::store::key::{Place, cell_of_hint, hint_key, place_of};
 use crate::data::store::{ReadResult, StoredCell, Unreadable};
+use crate::lsm;
 use crate::message::{Before, RefusedWhy, WriteAnswer};
 use crate::version::{Cell, Collected, Hlc, Resolve, Stamp};
 use bytes::Bytes;
@@ -91,8 +92,12 @@ fn merge_cell(
     if is_new {
         let least = cx.purpose_of(partition, origin);
         if let Err(error) = cx.store.put_cell(least, cx.now(), cell_key, held.as_ref(), &new) {
+            if error == lsm::Error::NoSpace && matches!(origin, Origin::Repair { .. } | Origin::Handoff(_)) {
+                cx.status.on_cell_refused(cx.now().mono, cell_key, new.bytes.len() as u64);
+            }
             return Some(Ack::refused(refusal_of(&error)));
         }
+        cx.status.on_cell_stored(cell_key);
     }
     cx.trace_merged(&place.key, partition, &new, is_new);
     let winner = new.cell.stamp_max();

@@ -5,6 +5,10 @@ use crate::base::{Epoch, KeyspaceId, Micros, PartitionId, VecMap, VecSet};
 use crate::data::store::group_of;
 use crate::ring::Stop;
 use crate::version::Hlc;
+use bytes::Bytes;
+
+/// A refused cell counts for so long. Repair sends it again well within that time.
+const UNSTORED_FOR: Micros = Micros::from_secs(30);
 
 #[derive(Debug, Clone, Default)]
 pub struct PartitionStatus {
@@ -24,9 +28,37 @@ pub struct PartitionStatus {
     pub was_refilled: bool,
     /// The page of a move for which the disk has no room, and since when.
     pub stop: Option<(Stop, Micros)>,
+    /// The largest cell of another owner that the disk has lately had no room for.
+    pub unstored: Option<Unstored>,
+}
+
+/// A cell that repair has brought, and the disk has refused.
+#[derive(Debug, Clone)]
+pub struct Unstored {
+    cell_key: Bytes,
+    bytes: u64,
+    at: Micros,
 }
 
 impl PartitionStatus {
+    /// Notes that the disk has no room for a cell that other owners have.
+    pub fn on_cell_refused(&mut self, now: Micros, cell_key: &[u8], bytes: u64) {
+        let is_same = self.unstored.as_ref().is_some_and(|it| it.cell_key == cell_key);
+        if is_same || self.unstored_bytes(now) <= Some(bytes) {
+            self.unstored = Some(Unstored { cell_key: Bytes::copy_from_slice(cell_key), bytes, at: now });
+        }
+    }
+
+    #[inline]
+    pub fn on_cell_stored(&mut self, cell_key: &[u8]) {
+        self.unstored.take_if(|it| it.cell_key == cell_key);
+    }
+
+    /// Returns the size of that cell.
+    pub fn unstored_bytes(&self, now: Micros) -> Option<u64> {
+        self.unstored.as_ref().filter(|it| now < it.at + UNSTORED_FOR).map(|it| it.bytes)
+    }
+
     /// Whether this node may have missed writes of a partition, so that its answer counts in no read.
     #[inline]
     pub fn is_behind(&self, partition: PartitionId) -> bool {

@@ -1,6 +1,6 @@
 //! The problems of disks that are too small for what moves to them.
 
-use super::{Code, Facts, Problem, Severity};
+use super::{Code, Disk, Facts, Problem, Severity};
 use crate::base::{MemberId, Order, PartitionId};
 use crate::control::{DeparturePlan, DiskForecast};
 use crate::node::remedy::Remedy;
@@ -33,6 +33,17 @@ pub(super) fn waiting_moves(view: &ClusterView, facts: &Facts) -> Vec<Problem> {
         (count > 0).then(|| Problem::new(Code::MoveLacksRoom, Severity::Warning, message, remedy))
     };
     topology.members.iter().filter_map(problem).collect()
+}
+
+/// A disk takes new data, but not one large value. A full disk is a problem of its own.
+pub(super) fn unstored_value(facts: &Facts) -> Option<Problem> {
+    let bytes = facts.standing.unstored_bytes.filter(|_| !matches!(facts.disk, Disk::Full { .. }))?;
+    let message = format!(
+        "{} has no room for a value of about {} MiB, so that key lacks a copy, and deleted keys near it keep their space",
+        facts.name,
+        bytes.div_ceil(1 << 20),
+    );
+    Some(Problem::new(Code::NoRoomForValue, Severity::Warning, message, Remedy::MakeRoom))
 }
 
 /// The others could not take the share of a member. It is judged while no partition moves.
