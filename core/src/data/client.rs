@@ -4,7 +4,7 @@
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::message::OpId;
 use crate::value::{Call, Command, Expiry, Held, Kind, Response, Stop, Transaction, Version};
-use crate::version::{ExpireWhen, Stamp};
+use crate::version::{ExpireWhen, SIBLING_COUNT_MAX, Stamp};
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
@@ -585,6 +585,9 @@ impl Refusal {
             Refusal::DiskFull(full) => {
                 write!(f, "not done: no space left on the disk of {full}; delete keys or make room there")
             }
+            Refusal::TooManySiblings(count) if usize::from(*count) < SIBLING_COUNT_MAX => f.write_str(
+                "not done: with this value the key's siblings would exceed 16.5 MiB; read it and put with its context",
+            ),
             Refusal::TooManySiblings(count) => {
                 write!(f, "not done: the key holds {count} siblings; read it and put with its context")
             }

@@ -450,6 +450,20 @@ pub struct Counters {
     /// Gauge: what the shard still lacks.
     #[serde(skip)]
     pub standing: Standing,
+    /// Gauge: the largest cell that it knows of and cannot send to other members.
+    #[serde(skip)]
+    pub unsendable: Option<LargeCell>,
+}
+
+/// A key whose siblings are too large together.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LargeCell {
+    /// Of which keyspace.
+    pub keyspace: KeyspaceId,
+    /// Which key.
+    pub key: Bytes,
+    /// The size of its cell.
+    pub bytes: u64,
 }
 
 /// The disk of a shard, for status pages and metrics.

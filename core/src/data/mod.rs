@@ -72,8 +72,8 @@ pub use inspect::picture::{
     Copies, HintCount, LogPicture, MemtablePicture, Neighbour, ReadStep, ShardPicture, TablePicture, readable,
 };
 pub use io::{
-    Config, Counters, DiskReport, Feed, Input, KeyCount, Output, Priority, Snapshot, StepJob, TableWork,
-    Tables, ToControl, Work, WorkDone, wanted_by, wanted_by_input,
+    Config, Counters, DiskReport, Feed, Input, KeyCount, LargeCell, Output, Priority, Snapshot, StepJob,
+    TableWork, Tables, ToControl, Work, WorkDone, wanted_by, wanted_by_input,
 };
 pub use journal::Tools;
 pub use kept::{KeptDone, KeptWrite, peek_kept};

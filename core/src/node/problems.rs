@@ -13,7 +13,7 @@ pub use catching_up::CATCHING_UP_SECONDS;
 use super::remedy::Remedy;
 use crate::base::{MemberId, Now, PartitionId, Sabotage};
 use crate::control::{CALL_OFF_SECONDS, Loss};
-use crate::data::{DiskReport, Standing};
+use crate::data::{DiskReport, LargeCell, Standing};
 use crate::lsm::DiskState;
 use crate::quorum::{Electorate, Plan, Purpose};
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Disks, Folder, Liveness, Member, Mode, wall_offset_ms};
@@ -86,11 +86,13 @@ pub enum Code {
     TooFewMembers,
     /// A value that other owners have does not fit the disk.
     NoRoomForValue,
+    /// The siblings of a key are too large together to be sent to another member.
+    KeyTooLarge,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 25] = {
+    pub const ALL: [Code; 26] = {
         use Code::*;
         [
             NoMember,
@@ -118,6 +120,7 @@ impl Code {
             NoSpareRoom,
             TooFewMembers,
             NoRoomForValue,
+            KeyTooLarge,
         ]
     };
 
@@ -149,6 +152,7 @@ impl Code {
             Code::NoSpareRoom => "no-spare-room",
             Code::TooFewMembers => "too-few-members",
             Code::NoRoomForValue => "no-room-for-value",
+            Code::KeyTooLarge => "key-too-large",
         }
     }
 }
@@ -283,6 +287,8 @@ pub struct Facts {
     pub pending_zone: Option<String>,
     /// What it knows of the members' disks.
     pub disks: Arc<Disks>,
+    /// The largest key that it cannot send to other members.
+    pub unsendable: Option<LargeCell>,
 }
 
 /// The `--mode` with which a cluster was created.
@@ -317,6 +323,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
             list.0.extend(room::waiting_moves(view, facts));
             list.0.extend(room::no_spare_room(view, facts));
             list.0.extend(room::unstored_value(facts));
+            list.0.extend(copies::unsendable_key(view, facts));
             list.0.extend(copies::too_few_members(view));
             list.of_clocks(now, view, &facts.name);
             list.of_removal(now, view, facts);

@@ -98,6 +98,8 @@ pub enum Remedy {
     },
     /// Add a node.
     AddNode,
+    /// Write or delete the key that the log of this member names.
+    ReplaceKey(String),
 }
 
 impl fmt::Display for Remedy {
@@ -219,6 +221,11 @@ impl fmt::Display for Remedy {
             Remedy::AddRoom { lost, shortage } => {
                 write!(f, "add a node, enlarge the disks or delete keys: without {lost}, {shortage}")
             }
+            Remedy::ReplaceKey(name) => write!(
+                f,
+                "search the log of {name} for key-too-large, which names the key; then replace all its siblings with SET \
+                 or DEL through {name}; `kvorum backup` saves them first"
+            ),
             Remedy::AddNode => write!(f, "add a node: start it with an empty data folder and --join"),
             Remedy::MakeRoomForMove { name, missing_mib, may_drain } => {
                 let amount = missing_mib.map_or_else(|| "space".into(), |mib| format!("about {mib} MiB"));

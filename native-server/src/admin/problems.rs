@@ -59,6 +59,10 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) ->
         is_behind_topology: shared.is_behind.load(Ordering::Relaxed),
         standing: standing(snapshots),
         given_mode: shared.settings.tuning.get().given_mode,
+        unsendable: snapshots
+            .iter()
+            .filter_map(|it| it.counters.unsendable.clone())
+            .max_by_key(|it| it.bytes),
         disks: shared.disks(),
         pending_zone: shared.settings.zone.clone().filter(|_| shared.is_zone_pending.load(Ordering::Relaxed)),
     };

@@ -11,7 +11,7 @@ use crate::member_states::StateUpdate;
 use crate::stream::{ReadOutcome, Stream};
 use bytes::Bytes;
 use kvorum_core::base::MemberId;
-use kvorum_core::message::{Frame, Hello, PeerMessage, frame_bytes, split_frame};
+use kvorum_core::message::{Frame, Hello, PeerMessage, Pieces, frame_bytes, split_frame};
 use kvorum_core::ring::{ClusterView, Liveness};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -28,6 +28,7 @@ pub struct Inbound {
     /// For the log.
     pub address: SocketAddr,
     input: Vec<u8>,
+    pieces: Pieces,
     hello: Option<Hello>,
     sender: Sender,
     judged_at: u64,
@@ -67,6 +68,7 @@ impl Inbound {
             stream,
             address,
             input,
+            pieces: Pieces::default(),
             hello: None,
             sender: Sender::Stranger,
             judged_at: 0,
@@ -249,7 +251,15 @@ impl Inbound {
             if from.is_some() && self.counted.is_none() {
                 self.counted = Some(me.reach.count(hello.store, Direction::Incoming));
             }
-            let message = match PeerMessage::decode_within(Some(bytes), frame.payload) {
+            let decoded = match Pieces::is_in(frame.payload) {
+                false => PeerMessage::decode_within(Some(bytes), frame.payload),
+                true if from.is_none() => continue, // Only a member may take so much memory.
+                true => match self.pieces.add(frame).transpose() {
+                    Some(whole) => whole.and_then(|whole| PeerMessage::decode_within(Some(&whole), &whole)),
+                    None => continue,
+                },
+            };
+            let message = match decoded {
                 Ok(message) => message,
                 Err(error) => {
                     pass_over(hello, &error)?;

@@ -16,7 +16,9 @@ use crate::keepalive::{give_up_soon, keep_alive};
 use crate::stream::{ReadOutcome, Standing, Stream};
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Greeted;
-use kvorum_core::message::{ControlMessage, DataMessage, Frame, Hello, PeerMessage, split_frame};
+use kvorum_core::message::{
+    ControlMessage, DataMessage, Frame, Hello, PeerMessage, encode_frames, split_frame,
+};
 use kvorum_core::ring::{ClusterView, Member};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -272,13 +274,9 @@ impl Link {
         (self.state, self.pause) = (State::Idle { retry_at: now }, RETRY_MIN);
         change
     }
-    /// Queues a message; false when there is no room.
-    pub fn push(&mut self, now: Micros, id: u64, message: &PeerMessage) -> bool {
-        if !self.make_room(now) {
-            return false;
-        }
-        Frame::encode(&mut self.out, id, |bytes| message.encode(bytes));
-        true
+    /// Queues a message; false when there is no room, or it is too long. With `has_pieces` it may take several frames.
+    pub fn push(&mut self, now: Micros, id: u64, message: &PeerMessage, has_pieces: bool) -> bool {
+        self.make_room(now) && encode_frames(&mut self.out, id, message, has_pieces)
     }
 
     /// Call it before anything is queued: an idle link has not been stuck. Returns the bytes that are queued already.
@@ -386,7 +384,7 @@ impl Link {
                 _ => Some(message),
             };
             if let Some(message) = permitted {
-                self.push(now, id, &PeerMessage::Control(message));
+                self.push(now, id, &PeerMessage::Control(message), false);
             }
         }
     }

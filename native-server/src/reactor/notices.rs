@@ -7,7 +7,7 @@
 use indicatif::HumanBytes;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Notice;
-use kvorum_core::data::{Progress, Standing};
+use kvorum_core::data::{LargeCell, Progress, Standing};
 use kvorum_core::lsm::Error as EngineError;
 use kvorum_core::node::CATCHING_UP_SECONDS;
 use kvorum_core::ring::ClusterView;
@@ -83,6 +83,8 @@ pub struct ShardNotices {
     /// The latest progress of a catch-up that it was told of.
     catch_up: Option<Progress>,
     lacks_room: bool,
+    /// The key that it was last told to be too large.
+    unsendable: Option<LargeCell>,
 }
 
 impl ShardNotices {
@@ -112,6 +114,20 @@ impl ShardNotices {
                 HumanBytes(no_room.missing_bytes),
             );
         }
+    }
+
+    /// Names a key whose siblings are too large to be sent, once.
+    pub fn cannot_send(&mut self, cell: Option<&LargeCell>) {
+        if let Some(LargeCell { keyspace, key, bytes }) = cell.filter(|_| self.unsendable.as_ref() != cell) {
+            tracing::warn!(
+                "key-too-large: the key \"{}\" of database {} has {} of siblings, which other members cannot be sent; replace \
+                 them with SET or DEL",
+                key.escape_ascii(),
+                keyspace.0,
+                HumanBytes(*bytes),
+            );
+        }
+        self.unsendable = cell.cloned();
     }
 
     /// A read of the disk failed.

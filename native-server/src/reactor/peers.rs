@@ -241,7 +241,8 @@ impl Peers {
         let id = self.next_message_id(cx);
         let is_bulk = Purpose::of(message) == Purpose::Bulk && self.bulk.reaches(to);
         let links = if is_bulk { &mut self.bulk } else { &mut self.links };
-        let is_queued = links.send(cx.now.mono, to, id, message);
+        let has_pieces = cx.view.as_ref().is_some_and(|view| view.allows_protocol_7());
+        let is_queued = links.send(cx.now.mono, to, id, message, has_pieces);
         self.count_sent(cx, id, u32::from(to.0), message, is_queued);
     }
 

@@ -298,6 +298,7 @@ fn publish(cx: &Context<'_>, index: usize, shard: &SharedShard, driver: &mut Sha
         let refusing = driver.shard.refuses_writes();
         driver.notices.crowded(now, counters.crowded_puts);
         driver.notices.catches_up(index, &counters.standing);
+        driver.notices.cannot_send(counters.unsendable.as_ref());
         driver.notices.refuses_writes(now, index, refusing.as_ref());
         shard.publish(counters, refusing.as_ref());
     }

@@ -66,6 +66,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("move-lacks-room", "warning", "KvorumProblem"),
     ("no-spare-room", "warning", "KvorumProblem"),
     ("no-room-for-value", "warning", "KvorumProblem"),
+    ("key-too-large", "warning", "KvorumProblem"),
     ("too-few-members", "warning", "KvorumProblem"),
 ];
 

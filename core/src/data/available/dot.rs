@@ -7,12 +7,17 @@ use crate::data::context::Context;
 use crate::data::store::key::is_hint;
 use crate::data::store::{StoredCell, TIMED};
 use crate::lsm::{self, Purpose};
+use crate::message::cell_bytes_max;
 use crate::value::Expiry;
 use crate::version::{
     Body, Cell, Cover, ExpiryMark, Merged, Resolve, SIBLING_COUNT_MAX, SIBLING_COUNT_WARN, Sibling, Stamp,
 };
 use alloc::string::{String, ToString};
 use bytes::Bytes;
+
+/// The values of a cell may grow to this size together. It is more than one value, and fits a frame.
+const SIBLINGS_BYTES_MAX: usize = 33 << 19;
+const _: () = assert!(SIBLINGS_BYTES_MAX < cell_bytes_max(false), "a put never needs pieces");
 
 /// Where this node stores a put, as a cell or as a hint, and what is there.
 #[derive(Clone, Copy)]
@@ -33,7 +38,7 @@ pub enum Dotted {
     Overloaded,
     /// The disk has no room for it.
     NoSpace,
-    /// The key has so many siblings already.
+    /// The key has so many siblings already, which are too many or too large for one more.
     TooManySiblings(u8),
     /// This node cannot keep it, and why.
     Refused(String),
@@ -92,12 +97,22 @@ pub fn dot(cx: &mut Context, spec: &mut PutSpec, at: Target<'_>, may_stamp: bool
     if after > SIBLING_COUNT_MAX && after > before && !cx.has_bug(Bug::SiblingBoundIgnored) {
         return Dotted::TooManySiblings(before.min(255) as u8);
     }
+    if after > 1 && outgrows_frame(held_cell, &merged.cell) {
+        return Dotted::TooManySiblings(before.min(255) as u8);
+    }
     let dotted = write(cx, spec, at, merged.cell, winner.is_some());
     if matches!(dotted, Dotted::Written { .. }) {
         cx.counters.crowded_puts += u64::from(after >= SIBLING_COUNT_WARN && after > before);
         cx.counters.lww_discarded += u64::from(merged.discarded);
     }
     dotted
+}
+
+/// Whether a put would add to several values that are too large together. One that replaces more than it brings always passes.
+fn outgrows_frame(held: Option<&Cell>, new: &Cell) -> bool {
+    let bytes =
+        |cell: &Cell| cell.siblings().iter().filter_map(Sibling::value).map(|it| it.len()).sum::<usize>();
+    bytes(new) > SIBLINGS_BYTES_MAX && bytes(new) > held.map_or(0, bytes)
 }
 
 /// The expiry that a write of this stamp gives to a value, in place of that of `old`.

@@ -98,6 +98,7 @@ impl Part for Census {
             if !cx.owns(place.partition) {
                 continue;
             }
+            cx.store.on_cell_read(engine_key, value);
             let Some(cell) = Stored::decode(value).ok().and_then(Stored::into_cell) else { continue };
             let Census { counted_ms, counting_ms, tally, .. } = self;
             if let Some(end_ms) = cell.expired_at_ms(now_ms) {

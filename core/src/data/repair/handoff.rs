@@ -19,7 +19,7 @@ use crate::data::context::{Context, Envelope, Part};
 use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::store::key::{cell_of_hint, hints_range, place_of_hint};
 use crate::data::store::{PageRange, PageResult, Paging, ReadResult};
-use crate::data::timers::is_large;
+use crate::data::timers::{is_large, transfer_time};
 use crate::data::transport::Room;
 use crate::message::{DataMessage, OpId, Reason, RefusedWhy, Write, WriteAnswer};
 use bytes::Bytes;
@@ -175,7 +175,7 @@ impl Handoff {
         }
         self.targets.entry(target).or_default().in_flight += 1;
         self.deliveries.insert(op, Delivery { target, hint_key, sent, awaiting, is_large });
-        cx.arm_timeout(PartId::Handoff, op, DELIVERY_TIMEOUT);
+        cx.arm_timeout(PartId::Handoff, op, DELIVERY_TIMEOUT + transfer_time(Some(&cell)));
     }
     pub fn on_answer(&mut self, cx: &mut Context, from: MemberId, id: OpId, answer: &WriteAnswer) {
         let Some(mut delivery) = self.deliveries.remove(id) else { return };

@@ -25,6 +25,7 @@ use crate::data::pending::{Continuations, Ops, PartId, Token};
 use crate::data::replica::merge;
 use crate::data::store::key::{place_of, range_from};
 use crate::data::store::{HashPage, PageRange, PageResult, Paging, ReadResult, Until, branch_of, group_of};
+use crate::data::timers::transfer_time_of;
 use crate::message::{DataMessage, OpId, PagedCell, Position, Pull, TreeSums, WriteAnswer};
 use crate::ring::{ClusterView, Liveness, PartitionState, Report};
 use crate::version::Hlc;
@@ -37,6 +38,8 @@ const PART: PartId = PartId::Transfer;
 const PULLS_MAX: usize = 8;
 /// Without a page by then, another owner is asked.
 const PULL_TIMEOUT: Micros = Micros::from_millis(1_000);
+/// Large cells make that time longer by up to so much.
+const PATIENCE_MAX: Micros = Micros::from_secs(60);
 /// Cells and bytes of a page.
 const PAGE_CELLS: u32 = 256;
 const PAGE_BYTES: u32 = 256 << 10;
@@ -62,6 +65,8 @@ pub struct Transfer {
     syncs: Continuations<(PartitionId, Epoch)>,
     /// The bytes and the number of the partitions that were merged while others are still wanted.
     finished: (u64, u64),
+    /// A page may take so much longer, because a large one has come too late.
+    patience: Micros,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -122,6 +127,7 @@ impl Transfer {
             pages: Continuations::new(PART),
             syncs: Continuations::new(PART),
             finished: (0, 0),
+            patience: Micros(0),
         }
     }
     pub fn op_count(&self) -> usize {
@@ -216,7 +222,7 @@ impl Transfer {
             cx.tell_control(ToControl::Report(report));
         }
         if self.wanted.is_empty() {
-            self.finished = (0, 0);
+            (self.finished, self.patience) = ((0, 0), Micros(0));
         }
         let (view, mut hinted) = (cx.view().clone(), None);
         // A partition may have moved from old copies while this node was down. Those find out when they hear of it.
@@ -322,7 +328,7 @@ impl Transfer {
         (want.position, want.stopped_at) = (from, None);
         let (pull, held) = (Pull { op, epoch: want.began, from }, held_sums(cx, partition));
         self.pulls.insert(op, (partition, source));
-        cx.arm_timeout(PART, op, PULL_TIMEOUT);
+        cx.arm_timeout(PART, op, PULL_TIMEOUT + self.patience);
         cx.send(source, partition, DataMessage::Pull(pull, held));
     }
     /// Ends a pull. Says whether its partition was waiting for it.
@@ -332,7 +338,13 @@ impl Transfer {
         Some((partition, source, want.is_some_and(|want| want.pulling.take_if(|op| *op == id).is_some())))
     }
     pub fn on_pull_page(&mut self, cx: &mut Context, head: Envelope, page: Option<Page>, through: Hlc) {
-        let Some((partition, source, is_current)) = self.end_pull(head.op) else { return };
+        let cells = page.iter().flat_map(|(cells, _)| cells);
+        let bytes: usize = cells.map(|it| it.key.len() + it.cell.len()).sum();
+        let Some((partition, source, is_current)) = self.end_pull(head.op) else {
+            // Otherwise a large cell would be asked for again and again, and come too late each time.
+            self.patience = (self.patience + transfer_time_of(bytes)).min(PATIENCE_MAX);
+            return;
+        };
         let Some((cells, next)) = page.filter(|_| source == head.from) else { return };
         // This node keeps out what is older than the source's fence, as all others do. That is durable before the partition is
         // this node's: its merge waits for a later sync of the same log.
@@ -345,8 +357,7 @@ impl Transfer {
             return;
         }
         cx.counters.transferred_cells += cells.len() as u64;
-        let (want, bytes) = (self.want(partition), cells.iter().map(|it| it.key.len() + it.cell.len()));
-        let bytes = bytes.sum::<usize>() as u64;
+        let (want, bytes) = (self.want(partition), bytes as u64);
         if bytes > 0 && !cx.has_room_for_page(partition, None, bytes) {
             want.stopped_at = Some((source, want.position));
             return;
@@ -441,6 +452,7 @@ impl Part for Transfer {
     fn on_page(&mut self, cx: &mut Context, token: Token, page: PageResult) {
         let (Envelope { from: to, partition, op }, held) = self.pages.take(token);
         let Ok(HashPage { entries, next }) = page.map(HashPage::from) else { return }; // The puller asks again.
+        entries.iter().for_each(|(cell_key, cell)| cx.store.on_cell_read(cell_key, cell));
         let own = if held.is_empty() { Vec::new() } else { held_sums(cx, partition) };
         let cells = entries.into_iter().filter_map(|(cell_key, cell)| {
             let place = place_of(&cell_key)?;

@@ -24,7 +24,9 @@ impl Shard {
     }
     /// Its counters, with the gauges brought up to date.
     pub fn gauged(&self) -> Counters {
-        Counters { standing: self.standing(), ..inspect::gauged(&self.cx) }
+        let has_pieces = self.cx.try_view().is_none_or(|view| view.allows_protocol_7());
+        let unsendable = self.cx.store.large_cells().unsendable(has_pieces);
+        Counters { standing: self.standing(), unsendable, ..inspect::gauged(&self.cx) }
     }
 
     /// What it still lacks.

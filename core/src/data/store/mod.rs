@@ -9,7 +9,7 @@
 //! - `reads`, `page` and `durable` queue those who wait for a value, a page or the log. `prefetch` warms the caches.
 //! - `engine` turns the engine's log writes and jobs into outputs, and `space` looks after a disk that fills up.
 //!   `sizes` estimates what each partition takes there, and `reclaim` has kept steps give way to writes.
-//! - Derived: `trees` (each a `tree` with its `expiries`), and the ledger of `hints`. A start takes the trees from a
+//! - Derived: `trees` (each a `tree` with its `expiries`), the ledger of `hints`, and the `large_cells`. A start takes the trees from a
 //!   `checkpoint` and each `tree_change` since, or has to `rebuild` them.
 //! - `repaired` keeps how far each of the `groups` of partitions is repaired, and `actors` gives dots.
 //! - `stretch` knows the values whose lifetime a node alone measures itself.
@@ -41,6 +41,7 @@ mod space;
 mod checkpoint;
 mod expiries;
 mod hints;
+mod large_cells;
 mod rebuild;
 mod tree;
 mod tree_change;
@@ -81,6 +82,7 @@ use crate::base::{
     Sabotage, ShardIndex,
 };
 use crate::lsm::{self, BlockCache, Db, Lookup, Purpose, ScanRange, Ticket};
+use crate::message::cell_bytes_max;
 use crate::storage::Storage;
 use crate::version::{Cell, Clock, Hlc};
 use actors::Actors;
@@ -89,6 +91,7 @@ use checkpoint::Checkpoints;
 use durable::Waiters;
 use hints::{DeliveredStamps, HintLedger};
 use key::{Place, SystemKey, place_in, place_of_hint, system_key};
+use large_cells::LargeCells;
 use page::Scans;
 use prefetch::Prefetched;
 use reads::Reads;
@@ -115,6 +118,7 @@ pub struct Store {
     /// Derived.
     hints: HintLedger,
     delivered: DeliveredStamps,
+    large_cells: LargeCells,
     clock: Clock,
     /// They give no dot before [`Store::start_actors`].
     actors: Actors,
@@ -209,6 +213,7 @@ impl Store {
             sweeping: None,
             hints: HintLedger::default(),
             delivered: DeliveredStamps::default(),
+            large_cells: LargeCells::default(),
             actors: Actors::new(MemberId(u16::MAX), ShardIndex(0), 0, sabotage),
             clock: Clock::restored(Hlc(ceiling.unwrap_or_default())),
             kept,
@@ -304,6 +309,7 @@ impl Store {
         let unreadable = |why| unreadable(place.key, why);
         let cell = Stored::decode(value).map_err(unreadable)?;
         cell.observe(&mut self.clock);
+        self.on_cell_read(cell_key, value);
         let bytes = (cell_key.len() + value.len()) as u64 + RECORD_OVERHEAD_BYTES;
         self.unexplained_bytes = self.unexplained_bytes.map(|rest| rest.saturating_sub(bytes));
         let weight = cell.weight(place.keyspace, place.key);
@@ -366,6 +372,20 @@ impl Store {
     pub fn hints(&self) -> &HintLedger {
         &self.hints
     }
+
+    pub fn large_cells(&self) -> &LargeCells {
+        &self.large_cells
+    }
+
+    /// Notes a cell that a walk has read, if it is large. A write during that read is still in memory, and counts instead.
+    #[inline]
+    pub fn on_cell_read(&mut self, cell_key: &Bytes, cell: &Bytes) {
+        if cell.len() > cell_bytes_max(false) {
+            let bytes = self.peek(cell_key).map_or(cell.len(), |held| held.map_or(0, |held| held.len()));
+            self.large_cells.note(cell_key, bytes);
+        }
+    }
+
     pub fn rebuild(&self) -> &Rebuild {
         &self.rebuild
     }
@@ -462,6 +482,7 @@ impl Store {
         let purpose = || purpose_of_cell(held.map(|held| &held.cell), &new.cell).max(least);
         let ticket = self.write_cell(now, cell_key, &change, transfer_time(Some(&new.bytes)), purpose)?;
         self.hidden_bytes += held.map_or(0, |held| held.bytes.len().saturating_sub(new.bytes.len())) as u64;
+        self.large_cells.note(cell_key, new.bytes.len());
         Ok(ticket)
     }
     /// The same for the record of a strong key.
@@ -494,6 +515,7 @@ impl Store {
         self.batch.delete(cell_key);
         let ticket = self.write_cell(now, cell_key, &change, Micros(0), || Purpose::Removal)?;
         self.hidden_bytes += held.value_bytes() as u64;
+        self.large_cells.note(cell_key, 0);
         Ok(ticket)
     }
     #[inline]
@@ -568,6 +590,7 @@ impl Store {
         self.hidden_bytes += self.disk.take_size(partition);
         self.trees.drop_partition(partition);
         self.rebuild.on_removed(partition);
+        self.large_cells.drop_partition(partition);
         Ok(())
     }
     /// Throws away all cells, journals and hints, because the topology of `epoch` says that they are void. What else is kept is written
@@ -592,7 +615,7 @@ impl Store {
         }
         self.batch.put(&system_key(SystemKey::Emptied), &epoch.0.to_le_bytes(), false);
         self.write(|| Purpose::Removal)?;
-        (self.trees, self.rebuild, self.hints) = Default::default();
+        (self.trees, self.rebuild, self.hints, self.large_cells) = Default::default();
         (self.hidden_bytes, self.is_damaged) = (self.db.stored_bytes(), false);
         self.checkpoints.on_removed();
         self.forget_journals(None);

@@ -1,7 +1,8 @@
-//! The problems of a cluster whose copies survive less than they could: they share a zone, or are too few.
+//! The problems of a cluster whose copies survive less than they could: they share a zone, are too few, or cannot be made.
 
 use super::{Code, Facts, Problem, Severity, listed};
 use crate::base::{MemberId, Order};
+use crate::data::LargeCell;
 use crate::node::remedy::Remedy;
 use crate::ring::{ClusterView, zones};
 use alloc::{format, vec::Vec};
@@ -42,4 +43,17 @@ pub(super) fn too_few_members(view: &ClusterView) -> Option<Problem> {
     let had = usize::from(view.extension.former_copies);
     let message = format!("too few members are left for {had} copies of each key: it has only {staying}");
     (staying < had).then(|| Problem::new(Code::TooFewMembers, Severity::Warning, message, Remedy::AddNode))
+}
+
+/// Only the log names the key, because users who may see the status need not be allowed to see keys.
+pub(super) fn unsendable_key(view: &ClusterView, facts: &Facts) -> Option<Problem> {
+    let LargeCell { keyspace, bytes, .. } =
+        facts.unsendable.as_ref().filter(|_| view.topology.members.len() > 1)?;
+    let message = format!(
+        "a key of database {} has {} MiB of siblings on {}: that is too much to be read from there, repaired or moved",
+        keyspace.0,
+        bytes >> 20,
+        facts.name,
+    );
+    Some(Problem::new(Code::KeyTooLarge, Severity::Warning, message, Remedy::ReplaceKey(facts.name.clone())))
 }

@@ -114,6 +114,7 @@ impl World {
             // Only a server has these problems.
             Remedy::FinishUpgrade
             | Remedy::CorrectFile
+            | Remedy::ReplaceKey(_)
             | Remedy::RenewCertificate
             | Remedy::DropModeOrMove => {}
         }

@@ -1,0 +1,48 @@
+//! The cells that do not fit one frame. Merges can make them so large, and beyond a bound they cannot be sent at all.
+//!
+//! Derived, and incomplete after a start: a cell is noted when it is written, or when a walk comes by.
+
+use super::key::place_of;
+use crate::base::{PartitionId, VecMap};
+use crate::data::io::LargeCell;
+use crate::message::cell_bytes_max;
+use bytes::Bytes;
+
+/// Most cells that are noted. The largest ones stay.
+const COUNT_MAX: usize = 64;
+
+/// Their sizes, by engine key.
+#[derive(Debug, Clone, Default)]
+pub struct LargeCells(VecMap<Bytes, usize>);
+
+impl LargeCells {
+    /// Notes the present size of a cell; 0 if it is removed.
+    #[inline]
+    pub fn note(&mut self, cell_key: &Bytes, bytes: usize) {
+        if bytes > cell_bytes_max(false) {
+            self.add(cell_key, bytes);
+        } else if !self.0.is_empty() {
+            self.0.remove(cell_key);
+        }
+    }
+
+    #[cold]
+    fn add(&mut self, cell_key: &Bytes, bytes: usize) {
+        self.0.insert(Bytes::copy_from_slice(cell_key), bytes);
+        let smallest = self.0.iter().min_by_key(|(_, bytes)| **bytes).map(|(key, _)| key.clone());
+        if let Some(key) = smallest.filter(|_| self.0.len() > COUNT_MAX) {
+            self.0.remove(&key);
+        }
+    }
+
+    pub fn drop_partition(&mut self, partition: PartitionId) {
+        self.0.retain(|cell_key, _| place_of(cell_key).is_some_and(|place| place.partition != partition));
+    }
+
+    /// Returns the largest cell, if it cannot be sent.
+    pub fn unsendable(&self, has_pieces: bool) -> Option<LargeCell> {
+        let (cell_key, bytes) = self.0.iter().max_by_key(|(_, bytes)| **bytes)?;
+        let place = place_of(cell_key).filter(|_| *bytes > cell_bytes_max(has_pieces))?;
+        Some(LargeCell { keyspace: place.keyspace, key: place.key, bytes: *bytes as u64 })
+    }
+}
