@@ -94,7 +94,11 @@ fn a_death_during_a_drain_names_node_remove_which_helps() {
         let output = kvorum(&["node", "remove", "n2", "--yes", "--admin", &cluster[0].url()]);
         if output.status.success() { Ok(()) } else { Err(complaint(&output)) }
     });
-    wait_no_problems(&cluster[0]);
+    until(PATIENCE, "only the lack of members is listed", || {
+        let problems = status(&cluster[0])["problems"].take();
+        let is_only = problems.as_array().unwrap().len() == 1 && problems[0]["code"] == "too-few-members";
+        if is_only { Ok(()) } else { Err(problems.to_string()) }
+    });
     play(&mut cluster[0].client(), "SELECT 1\nGET k");
 }
 
