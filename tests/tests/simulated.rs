@@ -4,7 +4,7 @@ use bytes::Bytes;
 use kvorum_core::base::{Micros, Random};
 use kvorum_core::ring::Mode;
 use kvorum_core::sim::{
-    Action, CallEnd, NodeIndex, Options, Profile, Script, Strain, World, calm_script, run,
+    Action, CallEnd, ConnectionNumber, NodeIndex, Options, Profile, Script, Strain, World, calm_script, run,
 };
 
 fn is_single_burst(script: &Script) -> bool {
@@ -60,7 +60,11 @@ struct Scene {
 impl Scene {
     /// `founding` has the lines of the script that come before the first start.
     fn new(options: Options, founding: &str) -> Scene {
-        let options = Options { mode: Mode::Strong, ..options };
+        Scene::in_mode(Options { mode: Mode::Strong, ..options }, founding)
+    }
+
+    /// The same with the mode that the options have.
+    fn in_mode(options: Options, founding: &str) -> Scene {
         let script =
             Script::parse(&format!("{founding}\n{}", calm_script(&options))).expect("it is a script");
         let mut scene = Scene { random: Random::new(options.seed), world: World::new(options, script) };
@@ -85,7 +89,12 @@ impl Scene {
 
     /// Sends a command on a new connection, and returns its answer.
     fn ask(&mut self, node: NodeIndex, words: &[&[u8]]) -> String {
-        let (connection, words) = (self.world.connect(), words.iter().copied().map(Bytes::copy_from_slice));
+        let connection = self.world.connect();
+        self.ask_on(node, connection, words)
+    }
+
+    fn ask_on(&mut self, node: NodeIndex, connection: ConnectionNumber, words: &[&[u8]]) -> String {
+        let words = words.iter().copied().map(Bytes::copy_from_slice);
         self.world.submit_call(node, connection, words.collect()).expect("the script has room");
         let deadline = self.world.now() + Micros::from_secs(600);
         loop {
@@ -161,5 +170,51 @@ fn two_owners_without_room_do_not_slow_their_partition_down() {
         let answer = scene.ask(first, &[b"lpop", b"jobs"]);
         let is_done = answer.starts_with('$') && scene.world.now() < deadline;
         assert!(is_done, "owners without room have slowed their partition down: pop {number}: {answer:.100}");
+    }
+}
+
+/// Two nodes are near, and one is 30 ms away. Returns how long the slowest write through a near node takes in each database.
+fn write_times(scene: &mut Scene) -> Vec<Micros> {
+    let mut slowest = |database: &str| {
+        let times = (0..40).map(|number| {
+            let (node, connection) = (NodeIndex(1 + number % 2), scene.world.connect());
+            scene.ask_on(node, connection, &[b"select", database.as_bytes()]);
+            let began = scene.world.now();
+            let answer = scene.ask_on(node, connection, &[b"set", format!("k{number}").as_bytes(), b"v"]);
+            assert_eq!(answer, "+OK\r\n");
+            scene.world.now().since(began)
+        });
+        times.max().expect("there are writes")
+    };
+    vec![slowest("0"), slowest("1")]
+}
+
+/// The first run has an available database and a sharded strong one. In the second, database 0 is single.
+#[test]
+fn a_write_from_the_lead_zone_takes_less_than_one_long_round_trip() {
+    let (far, round_trip) = (NodeIndex(0), Micros::from_millis(60));
+    let zones = "at 0s zone n0 9\nat 0s zone n1 1\nat 0s zone n2 1";
+    for (mode, founding) in
+        [(Mode::Available, zones.to_owned()), (Mode::Strong, format!("at 0s single\n{zones}"))]
+    {
+        let mut scene = Scene::in_mode(Options { mode, ..Options::calm(1, 3) }, &founding);
+        scene.act(Action::Slow(far, 30));
+        let is_quick_after = |scene: &mut Scene, action: Action| {
+            scene.act(action);
+            // Leaders hand their journals over between two writes.
+            for _ in 0..3 {
+                scene.wait(3_000);
+                write_times(scene);
+            }
+            let times = write_times(scene);
+            println!("{mode:?}: {times:?}");
+            times.iter().all(|time| *time < round_trip)
+        };
+        assert!(!is_quick_after(&mut scene, Action::Strain(Strain::LeadZone(far, Some(9)))));
+        assert!(is_quick_after(&mut scene, Action::Strain(Strain::LeadZone(far, Some(1)))));
+        scene.act(Action::Kill(NodeIndex(1)));
+        scene.wait(3_000);
+        assert!(is_quick_after(&mut scene, Action::Start(NodeIndex(1))));
+        assert!(!is_quick_after(&mut scene, Action::Strain(Strain::LeadZone(far, None))));
     }
 }

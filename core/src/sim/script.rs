@@ -52,6 +52,9 @@
 //! at TIME protocol NODE 5|6|7            from its next start on, it plays the release before (5), or this build
 //! at TIME fill N                         the steady clients write N keys of 2,000 random bytes, one every 2 ms
 //! at TIME size NODE BYTES                its disk has that size
+//! at TIME room NODE BYTES                another program leaves so many bytes of that disk for moves
+//! at TIME moved                          with the balanced placement: no partition moves now, or waits to
+//! at TIME plan NODE NODE                 an operator reads at the first the plan of the second's drain, and agrees only to that
 //! at TIME await NODE|all                 the rest of the script is put off until that node is ready, or until all that run
 //!                                        are ready and hear each other. With this line `progress` lets no request fail
 //! at 0s clients HABIT                    the clients are stubborn, hasty, repeating or deleting

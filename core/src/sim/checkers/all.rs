@@ -9,6 +9,7 @@ use super::gate::GateChecker;
 use super::held::HeldChecker;
 use super::kept::Kept;
 use super::keys::KeyCheckers;
+use super::moves::MoveChecker;
 use super::paxos::PaxosChecker;
 use super::progress::Progress;
 use super::quorum::Needed;
@@ -35,6 +36,7 @@ pub(crate) struct Checkers {
     pub held: HeldChecker,
     pub paxos: PaxosChecker,
     gate: GateChecker,
+    pub moves: MoveChecker,
     pub clocks_ahead: ClocksAhead,
     /// Only a script that demands progress has this checker.
     pub progress: Option<Progress>,
@@ -55,6 +57,7 @@ impl Checkers {
             held: HeldChecker::default(),
             paxos: PaxosChecker::default(),
             gate: GateChecker::default(),
+            moves: MoveChecker::default(),
             clocks_ahead: ClocksAhead::default(),
             progress: Progress::of(script),
             folders: mounts_folders.then(|| (Told::new(options), Kept::default())),
@@ -158,6 +161,7 @@ impl Checkers {
         }
         let verdict = node.view().and_then(|view| self.gate.on_view(view, &cluster.hosts));
         findings.judge(Check::Gate, cluster.now, verdict);
+        self.moves.after_turn(cluster, findings, at);
         self.turn_count += 1;
         if self.turn_count.is_multiple_of(SELF_CHECK_EVERY) {
             findings.count(Check::Invariants, 1);

@@ -55,11 +55,15 @@ checks! {
     Reporters, C8, "members that were marked down";
     Topologies, C9, "topologies that were adopted";
     Gate, C9, "raises of the peer protocol";
+    Zones, C9, "moves of partitions among zones";
+    Plans, C9, "drains that were bound to a plan";
     Bounds, C10, "queues of a node after its turn";
     Determinism, C11, "runs that were repeated";
     Healed, C12, "operations after healing";
     LowDisks, C12, "refusals on low disks";
     Settled, C12, "operations beside a join that cannot finish";
+    Room, C12, "turns of nodes with little room for moves";
+    Moves, C12, "moves that had waited for room, and had to end";
     Invariants, Invariant, "checks of a node's own structures";
     Progress, Progress, "requests under lasting faults";
     Readiness, Progress, "waits for nodes that have to become ready";

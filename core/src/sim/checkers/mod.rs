@@ -23,6 +23,7 @@ mod kept;
 mod ledger;
 mod linear;
 mod lost;
+mod moves;
 mod notified;
 mod paxos;
 mod progress;

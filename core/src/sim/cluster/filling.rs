@@ -8,7 +8,7 @@ use crate::base::Random;
 use crate::lsm::reserve_bytes;
 use crate::sim::options::{Level, ONLY_FULL_DISKS, Options};
 use crate::sim::script::NodeIndex;
-use crate::storage::MemoryDisk;
+use crate::storage::{MemoryDisk, Storage};
 use alloc::format;
 
 const DISK_BYTES: u64 = 32 << 20;
@@ -50,6 +50,18 @@ impl Filling {
             disk.leave_free(free_bytes.unwrap_or(DISK_BYTES));
         }
     }
+}
+
+/// Another program leaves so many bytes above the floor at which moves stop. Returns whether so many are free.
+pub(crate) fn leave_room(disks: &mut [MemoryDisk], bytes: u64) -> bool {
+    let (shard_count, mut has_room) = (disks.len() as u8, true);
+    for disk in disks {
+        let reserve = reserve_bytes(disk.faults_mut().capacity_bytes.unwrap_or(0), shard_count);
+        let free_bytes = reserve + reserve / 2 + bytes;
+        disk.leave_free(free_bytes);
+        has_room &= disk.space().is_some_and(|space| space.free_bytes >= free_bytes);
+    }
+    has_room
 }
 
 /// Another program leaves so many 32nds of the reserve of these disks. Write-backs may not use the last 24.

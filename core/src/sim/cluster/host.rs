@@ -6,7 +6,7 @@ use super::filling::Filling;
 use super::release::Release;
 use super::strains::Strains;
 use crate::base::{BTreeMap, Micros, Now, Order, Random, ShardIndex, VecMap};
-use crate::control::{self, Control, Greeted, Leave};
+use crate::control::{self, Basis, Control, Greeted, Leave};
 use crate::data::{self, CatchUpLimits, Shard, Work, WorkDone};
 use crate::lsm::{self, BlockCache};
 use crate::message::Protocols;
@@ -73,6 +73,16 @@ pub(crate) enum Way {
     Replaced(NodeIndex),
 }
 
+/// The plan of a drain that an operator has read.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SeenPlan {
+    /// The node that has shown it.
+    pub at: NodeIndex,
+    pub basis: Basis,
+    /// So many members were to stay.
+    pub staying: u32,
+}
+
 /// A machine: a disk for each shard, a clock, and, while it runs, a node.
 #[derive(Debug, Clone)]
 pub(crate) struct Host {
@@ -107,6 +117,10 @@ pub(crate) struct Host {
     pub leaving: Option<Leaving>,
     /// Where it is to stand, if anybody has said so.
     pub zone: Option<String>,
+    /// The zone with which it has first started.
+    pub first_zone: Option<String>,
+    /// The plan of its drain, if an operator has read one.
+    pub plan: Option<SeenPlan>,
     /// Since when the others take it for gone.
     pub down_since: Option<Micros>,
     pub inbox: Vec<Arrival>,
@@ -149,6 +163,8 @@ impl Host {
             is_paused: false,
             leaving: None,
             zone: None,
+            first_zone: None,
+            plan: None,
             down_since: None,
             inbox: Vec::new(),
             unsteady_at: Micros(0),

@@ -14,8 +14,10 @@ mod strains;
 
 pub use digest::Digest;
 pub(super) use event::{Event, Timer, WorkloadId};
-pub(super) use filling::leave_little;
-pub(super) use host::{Arrival, DiskCall, FolderCopy, Host, Leaving, WALL_AT_START_MS, Way, failure};
+pub(super) use filling::{leave_little, leave_room};
+pub(super) use host::{
+    Arrival, DiskCall, FolderCopy, Host, Leaving, SeenPlan, WALL_AT_START_MS, Way, failure,
+};
 pub(super) use network::LATE_MAX;
 
 use crate::base::trace::{Kind, push_record, split};

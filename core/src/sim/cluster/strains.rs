@@ -12,6 +12,8 @@ pub(crate) struct Strains {
     /// The state of the control plane is stored so much later still.
     pub lag: Micros,
     pub is_log_hung: bool,
+    /// Its disk has room for its clients, and little for moves.
+    pub has_little_room: bool,
     pub are_reads_hung: bool,
     /// The numbers of the disk calls that hang.
     hanging: Vec<u64>,

@@ -42,6 +42,8 @@ pub(crate) enum Hazard {
     Large,
     /// Nodes that pause while their clients wait. `stalls.rs` draws these runs.
     Stalls,
+    /// Nodes that come and go among zones and small disks. `moves.rs` draws these runs.
+    Moves,
 }
 
 impl Hazard {
@@ -120,6 +122,7 @@ impl Hazard {
             }
             Hazard::Folders => super::folders::options(seed),
             Hazard::Joins => super::joins::options(Options { collect_after, ..options }),
+            Hazard::Moves => super::moves::options(Options { collect_after, ..options }),
             Hazard::Away => {
                 let nodes = if seed.is_multiple_of(8) { 3 } else { 4 + (seed % 3) as u8 };
                 let away_max = Some(Micros::from_millis(200 + seed % 5 * 200));
@@ -160,6 +163,7 @@ impl Hazard {
             Hazard::Clocks if has_wrong_start(options.seed) => draft.wrong_start(),
             Hazard::Clocks => draft.clocks(),
             Hazard::Joins => return super::joins::script(options),
+            Hazard::Moves => return super::moves::script(options),
             Hazard::Away => draft.away(),
             Hazard::OldFolders => draft.old_folders(),
             Hazard::Folders => return super::folders::script(options),

@@ -15,6 +15,7 @@ mod caches;
 mod folders;
 mod joins;
 mod large;
+mod moves;
 mod slow;
 mod stalls;
 

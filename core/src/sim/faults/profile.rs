@@ -123,6 +123,11 @@ impl Profile {
             Hazard::Large,
         ),
         Profile::with("stalls", "nodes that pause for up to 10 s while their clients wait", Hazard::Stalls),
+        Profile::with(
+            "moves",
+            "nodes that come and go among zones and small disks, and two operators at once",
+            Hazard::Moves,
+        ),
     ];
 
     const fn of(
@@ -150,6 +155,7 @@ impl Profile {
             Source::BugScenes => &[DeleteCounts, Abandoned],
             Source::Queues => &[Jobs, Deliveries, Watch],
             Source::Hazard(Hazard::Joins) => &[Settled],
+            Source::Hazard(Hazard::Moves) => &[Zones, Plans, Room, Moves],
             Source::Hazard(Hazard::Clocks) => &[Sessions, Expiry],
             Source::Hazard(Hazard::Away) => &[LostWrites, Order],
             Source::Hazard(Hazard::OldFolders | Hazard::LostDisks) => &[Salvage, Order],
@@ -172,7 +178,7 @@ impl Profile {
     /// Says why its runs cannot have so many nodes, if they cannot.
     pub fn check_size(&self, nodes: u8) -> Result<(), String> {
         let count_min = match self.source {
-            Source::Hazard(Hazard::Folders | Hazard::Large) => {
+            Source::Hazard(Hazard::Folders | Hazard::Large | Hazard::Moves) => {
                 return Err(format!(
                     "the profile {} adds and removes its nodes itself, so their number cannot be chosen",
                     self.name

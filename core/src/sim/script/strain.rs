@@ -75,6 +75,12 @@ pub enum Strain {
     Await(Option<NodeIndex>),
     /// The operator asks a node once that the zone of that number leads, or none.
     LeadZone(NodeIndex, Option<u8>),
+    /// Another program leaves a node's disk so many bytes for moves. The disk needs a size.
+    Room(NodeIndex, u32),
+    /// An operator reads at the first node the plan of the second one's drain. That drain is then bound to it.
+    Plan(NodeIndex, NodeIndex),
+    /// All moves have room, and must have ended. That is not demanded on the placement `ring`, whose shares are uneven.
+    Moved,
 }
 
 /// A way of clients that random draws would seldom give.
@@ -137,6 +143,9 @@ impl Strain {
             ("lead", [node, zone]) => {
                 Strain::LeadZone(parse_node(node)?, Some(parse_bounded(zone, u8::MAX)?))
             }
+            ("room", [node, bytes]) => Strain::Room(parse_node(node)?, parse_bounded(bytes, u32::MAX)?),
+            ("plan", [at, node]) => Strain::Plan(parse_node(at)?, parse_node(node)?),
+            ("moved", []) => Strain::Moved,
             ("patient", []) => Strain::Patient,
             ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,
@@ -151,7 +160,7 @@ impl Strain {
         match self {
             Strain::Sync(_, amount) | Strain::Narrow(amount) | Strain::Lag(amount) => amount > 0,
             Strain::HungLog(_) | Strain::HungReads(_) | Strain::Low(_) | Strain::Small(_) => true,
-            Strain::Size(..) => true,
+            Strain::Size(..) | Strain::Room(..) => true,
             _ => false,
         }
     }
@@ -184,6 +193,9 @@ impl fmt::Display for Strain {
             Strain::Await(Some(node)) => write!(f, "await {node}"),
             Strain::LeadZone(node, None) => write!(f, "lead {node} none"),
             Strain::LeadZone(node, Some(zone)) => write!(f, "lead {node} {zone}"),
+            Strain::Room(node, bytes) => write!(f, "room {node} {bytes}"),
+            Strain::Plan(at, node) => write!(f, "plan {at} {node}"),
+            Strain::Moved => f.write_str("moved"),
             Strain::Patient => f.write_str("patient"),
             Strain::Listen => f.write_str("listen"),
             Strain::Single => f.write_str("single"),

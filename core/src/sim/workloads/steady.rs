@@ -15,7 +15,7 @@ use crate::sim::checkers::Check;
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Strain};
-use crate::value::{Call, Command, Item, Response, Transaction, Watch};
+use crate::value::{Call, Command, Expiry, Item, Response, Transaction, Watch};
 use alloc::{format, vec, vec::Vec};
 use bytes::Bytes;
 
@@ -121,13 +121,13 @@ impl Steady {
             let key = key_of(number % u64::from(self.journals.max(1)), &format!("fill{number}"));
             let value: Vec<u8> =
                 (0..FILL_BYTES / 8).flat_map(|_| self.random.next_u64().to_le_bytes()).collect();
-            self.ask(
-                cx,
-                *node,
-                Micros::from_millis(number * FILL_EVERY_MS),
-                None,
-                op("set", &[&key, &value]),
-            );
+            let write = match cx.cluster.options.mode {
+                Mode::Strong => op("set", &[&key, &value]),
+                Mode::Available => {
+                    Op::Put { key, value: value.into(), context: None, expiry: Expiry::Never, w: None }
+                }
+            };
+            self.ask(cx, *node, Micros::from_millis(number * FILL_EVERY_MS), None, write);
         }
     }
 

@@ -6,7 +6,7 @@ use crate::base::trace::Kind;
 use crate::control::Leave;
 use crate::ring::Mode;
 use crate::sim::checkers::{Check, ends_order};
-use crate::sim::cluster::{Arrival, Event, Host, Leaving, Way, leave_little};
+use crate::sim::cluster::{Arrival, Event, Host, Leaving, Way, leave_little, leave_room};
 use crate::sim::script::{Action, DiskMood, NodeIndex, RELEASE_BEFORE, Strain};
 use crate::sim::verdict::Checker;
 
@@ -153,6 +153,11 @@ impl World {
                 host.release.is_older_installed = number == RELEASE_BEFORE
             }
             Strain::LeadZone(node, zone) => self.ask_for_lead_zone(node, zone),
+            Strain::Room(node, bytes) if let Some(host) = self.cluster.host(node) => {
+                host.strains.has_little_room = leave_room(&mut host.disks, bytes.into());
+            }
+            Strain::Plan(at, node) => self.read_plan(at, node),
+            Strain::Moved => self.checkers.moves.demand_moved(&self.cluster, &mut self.findings),
             Strain::Narrow(rate) => self.cluster.network.rate = rate,
 
             Strain::Progress(ms) if let Some(progress) = &mut self.checkers.progress => {

@@ -32,6 +32,9 @@ impl World {
         let (birth, seed) = (self.cluster.birth(), self.seed_for(node));
         let Some(host) = self.cluster.host(node) else { return };
         (host.seed, host.refusal) = (seed, None);
+        if !has_lived {
+            host.first_zone.clone_from(&host.zone);
+        }
         let [.., seed] = Cluster::addresses(seed);
         let start = match core::mem::take(&mut host.bootstraps) {
             _ if node == NodeIndex(0) && !has_lived => Start::Bootstrap(birth),

@@ -360,6 +360,7 @@ impl World {
                         .progress
                         .iter_mut()
                         .for_each(|progress| progress.on_reply(id, &reply, self.cluster.now));
+                    self.checkers.moves.on_reply(&self.cluster, &mut self.findings, &reply);
                     let (sender, number) = sender_of(id);
                     self.with_workload(sender, |workload, cx| workload.on_reply(cx, number, reply));
                 }

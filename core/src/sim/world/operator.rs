@@ -3,10 +3,10 @@
 
 use super::World;
 use crate::base::Micros;
-use crate::control::{Assigned, Assignment, Departure, Leave, Setting};
+use crate::control::{Assigned, Assignment, Departure, DeparturePlan, Leave, Setting};
 use crate::node::Input;
 use crate::ring::{Liveness, Topology};
-use crate::sim::cluster::{Event, Host, Leaving, Way};
+use crate::sim::cluster::{Event, Host, Leaving, SeenPlan, Way};
 use crate::sim::script::NodeIndex;
 use alloc::{format, string::String};
 
@@ -33,6 +33,23 @@ impl World {
         }
     }
 
+    /// Runs `kvorum node drain` at a node, up to its prompt.
+    pub(super) fn read_plan(&mut self, at: NodeIndex, node: NodeIndex) {
+        let view = self.cluster.host(at).and_then(|host| host.view().cloned());
+        let Some((view, member)) = view.zip(self.cluster.member(at, node)) else { return };
+        let DeparturePlan { basis, staying, .. } = DeparturePlan::without(&view, member);
+        self.cluster.hosts[usize::from(node.0)].plan = Some(SeenPlan { at, basis, staying });
+    }
+
+    /// Whether the operator would be asked again about a node's drain. The answer is then no.
+    fn is_plan_outdated(&self, node: NodeIndex, topology: &Topology) -> bool {
+        let host = &self.cluster.hosts[usize::from(node.0)];
+        let stays = topology.member_named(&host.name).is_some_and(|member| !member.leaving);
+        host.leaving == Some(Leaving::Wished(Way::Leave(Leave::Drain)))
+            && stays
+            && host.plan.is_some_and(|plan| !plan.basis.holds(topology))
+    }
+
     /// Runs `kvorum node lead-zone` at a node.
     pub(super) fn ask_for_lead_zone(&mut self, at: NodeIndex, zone: Option<u8>) {
         if self.cluster.host(at).is_some_and(|host| !host.is_paused && host.view().is_some()) {
@@ -52,6 +69,10 @@ impl World {
             self.cluster.hosts[usize::from(node.0)].leaving = Some(Leaving::Done);
             return;
         }
+        if topology.as_ref().is_some_and(|topology| self.is_plan_outdated(node, topology)) {
+            self.cluster.hosts[usize::from(node.0)].leaving = None;
+            return self.ask_for(node);
+        }
         if !matches!(leaving, Some(Leaving::Wished(_))) && self.stands_as_wished(node) {
             return;
         }
@@ -67,7 +88,9 @@ impl World {
                 && !host.is_paused
                 && host.node.as_ref().is_some_and(|node| node.view().is_some())
         };
-        if let Some(asked) = self.cluster.hosts.iter().find(is_asked).map(|host| host.index) {
+        let hosts = &self.cluster.hosts;
+        let prompting = hosts[usize::from(node.0)].plan.map(|plan| &hosts[usize::from(plan.at.0)]);
+        if let Some(asked) = prompting.into_iter().chain(hosts).find(is_asked).map(|host| host.index) {
             self.handle(asked, wish);
             self.drive(asked);
         }
@@ -93,7 +116,8 @@ impl World {
         };
         let leave = match host.leaving {
             Some(Leaving::Wished(Way::Leave(how))) => {
-                let departure = Departure::new(member, how);
+                let basis = host.plan.filter(|_| how == Leave::Drain).map(|plan| plan.basis);
+                let departure = Departure { member, how, basis };
                 (!departure.is_under_way(topology)).then_some(Input::Depart(departure))
             }
             Some(Leaving::Wished(Way::Replaced(by))) => {
