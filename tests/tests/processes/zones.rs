@@ -1,9 +1,124 @@
-//! A cluster in three zones outlives any one of them.
+//! A cluster in three zones outlives any one of them, and its leaders stay in the zones that are chosen.
 
 use crate::last_copies::{expect, node_command, set, start, wait_down, wait_logged};
-use kvorum_tests::node::PATIENCE;
+use crate::problems::{wait_no_problems, wait_problem};
+use kvorum_tests::cluster::Cluster;
+use kvorum_tests::dataset::{self, count_of};
+use kvorum_tests::http;
+use kvorum_tests::keys::for_keys;
+use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
+
+/// Starts a node in each of these zones, all at once.
+fn start_in(zones: &[&str], flags: &[&str]) -> Cluster {
+    let zone_of = |node: &mut Node| {
+        let index = node.name[1..].parse::<usize>().unwrap() - 1;
+        node.flags.extend(["--zone".into(), zones[index].into()]);
+    };
+    Cluster::empty().start_with(zones.len(), &[&["--partitions", "64"], flags].concat(), zone_of)
+}
+
+#[test]
+fn joiners_take_their_share_in_their_zone_at_once() {
+    let mut cluster = start_in(&["a", "b", "c"], &[]);
+    set(&cluster[0], "v");
+    for (index, zone) in (3..).zip(["a", "b", "c"]) {
+        cluster.add(&["--zone", zone]);
+        cluster.spawn(index);
+    }
+    until(PATIENCE, "six members have their shares", || {
+        let status = cluster.status()?;
+        for partition in &status.partitions {
+            let is_in = |zone: [&str; 2]| partition.owners.iter().any(|owner| zone.contains(&owner.as_str()));
+            assert!([["n1", "n4"], ["n2", "n5"], ["n3", "n6"]].into_iter().all(is_in), "{partition:?}");
+        }
+        if (status.nodes.len(), status.moving) == (6, 0) {
+            Ok(())
+        } else {
+            Err(format!("{:?}", status.nodes))
+        }
+    });
+    assert!(cluster.nodes.iter().all(|node| !node.log().contains("is not applied yet")));
+    [0, 3].into_iter().for_each(|index| cluster[index].kill());
+    expect(&cluster[1], &Reply::bulk("v"));
+}
+
+#[test]
+fn a_crowded_zone_is_named_until_the_copies_have_moved() {
+    let mut cluster = start_in(&["a", "a", "b"], &[]);
+    dataset::write(&cluster[0], 0..count_of(10), 0);
+    wait_no_problems(&cluster[0]);
+    cluster.add(&["--zone", "c", "--disk-max", "8M"]);
+    cluster.spawn(3);
+    wait_problem(&cluster[0], "move-lacks-room", "on n4");
+    wait_problem(&cluster[0], "zone-crowded", "until the copies have moved");
+    assert!(http::get(cluster[0].admin, "/status").unwrap().text().contains("the loss of zone a would"));
+    cluster[3].terminate();
+    cluster[3].flags.truncate(2);
+    cluster.spawn(3);
+    cluster.wait_whole();
+    wait_no_problems(&cluster[0]);
+}
+
+#[test]
+fn the_lead_zone_makes_the_steps_of_all_databases_also_after_its_return() {
+    let mut cluster = start_in(&["a", "b", "c"], &["--mode", "redis"]);
+    let wait_leaders = |cluster: &Cluster, wanted: [bool; 3]| {
+        until(PATIENCE, "the leaders are where they should be", || {
+            let steps = || [0, 1, 2].map(|index| cluster[index].metric("kvorum_steps_total"));
+            let before = steps();
+            (0..16).for_each(|database| _ = for_keys(&cluster[0], database, 1, &["INCR"]));
+            std::thread::sleep(std::time::Duration::from_millis(300));
+            let after = steps();
+            let leads = [0, 1, 2].map(|index| after[index] > before[index]);
+            if leads == wanted { Ok(()) } else { Err(format!("{leads:?}")) }
+        });
+    };
+    let (is_done, said) = node_command(&cluster[0], &["lead-zone", "b", "far"]);
+    assert!(!is_done && said.contains("no member is in zone \"far\""), "{said}");
+    let (is_done, said) = node_command(&cluster[0], &["lead-zone", "b"]);
+    assert!(is_done && said.contains("64 of 64 partitions"), "{said}");
+    assert!(http::get(cluster[0].admin, "/status").unwrap().text().contains(r#""lead_zones":["b"]"#));
+    wait_leaders(&cluster, [false, true, false]);
+    cluster[1].kill();
+    set(&cluster[0], "1");
+    cluster.spawn(1);
+    cluster.wait_whole();
+    wait_leaders(&cluster, [false, true, false]);
+    assert!(node_command(&cluster[0], &["lead-zone", "none"]).0);
+    wait_leaders(&cluster, [true; 3]);
+}
+
+/// The layouts of `docs/operate/zones.md` that have two sites.
+// Tier: long
+#[test]
+fn two_sites_outlive_the_smaller_one_only_if_the_larger_has_two_zones() {
+    let mut cluster = start_in(&["east", "west", "east", "west"], &[]);
+    set(&cluster[0], "v");
+    [1, 3].into_iter().for_each(|index| cluster[index].kill());
+    wait_problem(&cluster[0], "no-quorum", "kvorum recover");
+    let refused =
+        for_keys(&cluster[0], 1, 100, &["GET"]).iter().filter(|it| **it != Reply::bulk("v")).count();
+    assert!((20..80).contains(&refused), "{refused} of 100 strong keys are refused");
+
+    let mut cluster = start_in(&["east-a", "east-b", "west", "east-a", "east-b", "west"], &[]);
+    set(&cluster[0], "v");
+    [2, 5].into_iter().for_each(|index| cluster[index].kill());
+    set(&cluster[0], "without the west");
+    [2, 5].into_iter().for_each(|index| cluster.spawn(index));
+    cluster.wait_whole();
+    cluster.wait_agreed(PATIENCE);
+    [0, 1, 3, 4].into_iter().for_each(|index| cluster[index].kill());
+    wait_problem(&cluster[2], "no-quorum", "kvorum recover");
+    [2, 5].into_iter().for_each(|index| _ = cluster[index].terminate());
+    let data = cluster[2].data.display().to_string();
+    let recovered = kvorum(&["recover", "--data", &data, "--keep", "n6", "--yes"]);
+    assert!(recovered.status.success(), "{}", complaint(&recovered));
+    [2, 5].into_iter().for_each(|index| cluster[index].spawn(&[]));
+    cluster[2].wait_ready();
+    expect(&cluster[2], &Reply::bulk("without the west"));
+}
 
 // Tier: long
 #[test]

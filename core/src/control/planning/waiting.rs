@@ -112,3 +112,32 @@ fn aim_without_receivers(
     }
     aim(&mut topology.partitions[index], next, epoch);
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ring::fixture;
+
+    fn ids<const N: usize>(numbers: [u16; N]) -> Vec<MemberId> {
+        numbers.map(MemberId).into()
+    }
+
+    #[test]
+    fn the_rest_of_a_move_goes_on_and_keeps_its_zones() {
+        let (mut topology, mut waiting) = ((*fixture::view(5, 3).topology).clone(), Vec::new());
+        for (member, zone) in topology.members.iter_mut().zip(["a", "b", "c", "b", "c"]) {
+            member.zone = zone.into();
+        }
+        (topology.partitions[0].owners, topology.partitions[0].next) = (ids([0, 1, 2]), ids([0, 3, 4]));
+        let mut next_after = |member, wish| {
+            RoomRequest { member: MemberId(member), wish }.apply(&mut topology, &mut waiting);
+            assert_eq!(topology.partitions[0].owners, ids([0, 1, 2]));
+            (topology.partitions[0].next.clone(), waiting.len())
+        };
+        let resume = || Wish::Resume([PartitionId(0)].into());
+        assert_eq!(next_after(4, Wish::Wait), (ids([0, 3, 2]), 1));
+        assert_eq!(next_after(3, Wish::Wait), (ids([]), 1));
+        assert_eq!(next_after(4, resume()), (ids([0, 4, 1]), 1));
+        assert_eq!(next_after(3, resume()), (ids([0, 3, 4]), 0));
+    }
+}

@@ -46,3 +46,25 @@ impl LargeCells {
         Some(LargeCell { keyspace: place.keyspace, key: place.key, bytes: *bytes as u64 })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::KeyspaceId;
+    use crate::data::store::key::cell_key;
+
+    #[test]
+    fn a_cell_counts_as_unsendable_until_it_shrinks_or_its_partition_goes() {
+        let (mut cells, key) = (LargeCells::default(), cell_key(PartitionId(3), KeyspaceId(2), 7, b"doc"));
+        cells.note(&key, 18 << 20);
+        assert_eq!(cells.unsendable(true), None);
+        assert_eq!(cells.unsendable(false).map(|it| (it.keyspace.0, it.key)), Some((2, "doc".into())));
+        cells.note(&key, 9);
+        assert_eq!(cells.unsendable(false), None);
+        cells.note(&key, 128 << 20);
+        cells.drop_partition(PartitionId(4));
+        assert!(cells.unsendable(true).is_some());
+        cells.drop_partition(PartitionId(3));
+        assert_eq!(cells.unsendable(false), None);
+    }
+}

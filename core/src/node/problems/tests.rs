@@ -1,8 +1,8 @@
 //! Each bad state is on the list with its way out, and a healthy node's list is empty.
 
 use super::*;
-use crate::base::Micros;
-use crate::ring::fixture;
+use crate::base::{KeyspaceId, Micros};
+use crate::ring::{DiskSpace, DiskUse, fixture};
 use alloc::{sync::Arc, vec};
 
 const NOW: Now = Now { mono: Micros(0), wall: Micros(1_000_000_000_000) };
@@ -165,4 +165,55 @@ fn a_given_mode_is_a_problem_only_if_the_cluster_has_another() {
         assert_eq!(codes(Some(view), Some("strong")), [Code::ModeIgnored]);
     }
     assert_eq!(codes(None, Some("redis")), [Code::NoMember]);
+}
+
+fn with_facts(view: &ClusterView, facts: Facts) -> Vec<(Code, String)> {
+    let list = problems(NOW, Some(view), &Facts { name: "n0".into(), ..facts });
+    list.into_iter().map(|it| (it.code, format!("{}; {}", it.message, it.next_step))).collect()
+}
+
+#[test]
+fn a_zone_that_is_not_decided_yet_counts_as_crowded() {
+    let mut view = cluster(4);
+    Arc::make_mut(&mut view.view.topology).members[1].zone = "east".into();
+    assert_eq!(codes(&view), []);
+    let found = with_facts(&view, Facts { pending_zone: Some("east".into()), ..Facts::default() });
+    assert!(
+        matches!(&found[..], [(Code::ZoneCrowded, text)] if text.contains("loss of zone east")),
+        "{found:?}"
+    );
+}
+
+#[test]
+fn copies_that_share_a_zone_are_no_problem_where_there_is_no_other() {
+    let mut view = cluster(3);
+    Arc::make_mut(&mut view.view.topology).members[1..].iter_mut().for_each(|it| it.zone = "east".into());
+    assert_eq!(codes(&view), []);
+}
+
+/// Each of four members holds 48 partitions of 1 MiB, and would get 16 more.
+#[test]
+fn the_loss_of_a_member_is_warned_of_only_if_a_known_disk_could_not_take_its_share() {
+    let found = |members, free_mib: u64| {
+        let space = DiskSpace { total_bytes: 1 << 30, free_bytes: free_mib << 20, floor_bytes: 6 << 20 };
+        let mut disks = Disks::default();
+        disks.members.insert(MemberId(1), DiskUse { space, usual_bytes: 1 << 20, ..DiskUse::default() });
+        with_facts(&cluster(members), Facts { disks: Arc::new(disks), ..Facts::default() })
+    };
+    assert_eq!((found(4, 23), found(3, 8)), (vec![], vec![]));
+    let short = found(4, 20);
+    assert!(
+        matches!(&short[..], [(Code::NoSpareRoom, text)] if text.contains("n1 would lack about 3 MiB")),
+        "{short:?}"
+    );
+}
+
+#[test]
+fn a_key_that_cannot_be_sent_is_listed_without_its_name() {
+    let cell = LargeCell { keyspace: KeyspaceId(2), key: "secret".into(), bytes: 130 << 20 };
+    let found = with_facts(&cluster(3), Facts { unsendable: Some(cell), ..Facts::default() });
+    let [(Code::KeyTooLarge, text)] = &found[..] else { panic!("{found:?}") };
+    assert!(
+        text.contains("database 2 has 130 MiB") && text.contains("log of n0") && !text.contains("secret")
+    );
 }

@@ -24,7 +24,7 @@ pub(super) fn decode(r: &mut Reader<'_>) -> Result<(Topology, Extension), Decode
 mod tests {
     use super::*;
     use crate::base::{Epoch, MemberId, PartitionId};
-    use crate::ring::{Placement, PutBack, fixture};
+    use crate::ring::{Placement, PutBack, WaitingMove, fixture};
     use alloc::vec;
 
     #[test]
@@ -64,6 +64,25 @@ mod tests {
         topology.encode_extended(&extension, &mut bytes);
         // Standalone, events, the count of limits, the keyspaces that evict at random, learning.
         assert!(bytes.ends_with(&[0, 0, 0, 0, 0, 0, 1]));
+        assert_eq!(Topology::decode_extended(&mut Reader::new(&bytes)), Ok((topology, extension)));
+    }
+
+    #[test]
+    fn what_is_new_in_protocol_7_follows_the_flag_of_learners() {
+        let topology = (*fixture::view(3, 3).topology).clone();
+        let (target, receivers) = (vec![MemberId(1), MemberId(2)], vec![MemberId(2)]);
+        let extension = Extension {
+            protocol: 7,
+            lead_zones: vec!["a".into()],
+            waiting: vec![WaitingMove { partition: PartitionId(5), target, receivers }],
+            former_copies: 3,
+            ..Extension::default()
+        };
+        let mut bytes = Vec::new();
+        topology.encode_extended(&extension, &mut bytes);
+        assert!(
+            bytes.ends_with(&[&[0][..], &[1, 1, b'a'], &[1, 5, 0, 2, 1, 0, 2, 0, 1, 2, 0], &[3]].concat())
+        );
         assert_eq!(Topology::decode_extended(&mut Reader::new(&bytes)), Ok((topology, extension)));
     }
 
