@@ -1,7 +1,8 @@
 //! The space of kept steps, which clients' writes may claim.
 //!
 //! Steps are kept for owners that are behind. They are dropped as the disk fills, but only a compaction frees their space. A
-//! write that this space would let in waits for it, and is not refused. Meanwhile only few steps are kept.
+//! write that this space would let in waits for it, and is not refused. Meanwhile only few steps are kept. The same holds for
+//! what a move has copied before it had to wait.
 
 use crate::base::Micros;
 

@@ -137,9 +137,11 @@ impl Store {
         self.disk.sizes.clone()
     }
 
-    /// Compacts all levels if that frees enough for a move that lacks room.
+    /// Compacts all levels if that frees enough for a move that lacks room. Half-merged tables may take the room of clients
+    /// meanwhile, so their writes wait for the end.
     pub fn make_room(&mut self) {
         if self.hidden_bytes > self.db.stored_bytes() / HIDDEN_PART_FOR_MOVES && !self.is_compacting() {
+            self.disk.reclaim.on_dropped(self.hidden_bytes + self.disk().reserve_bytes / 2);
             self.compact();
         }
     }
