@@ -224,7 +224,7 @@ impl fmt::Display for Remedy {
             Remedy::ReplaceKey(name) => write!(
                 f,
                 "search the log of {name} for key-too-large, which names the key; then replace all its siblings with SET \
-                 or DEL through {name}; `kvorum backup` saves them first"
+                 or DEL through {name}"
             ),
             Remedy::AddNode => write!(f, "add a node: start it with an empty data folder and --join"),
             Remedy::MakeRoomForMove { name, missing_mib, may_drain } => {

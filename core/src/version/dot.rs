@@ -12,6 +12,10 @@ use smallvec::SmallVec;
 pub struct Actor(pub u64);
 
 impl Actor {
+    /// No node is this actor. A restore names it alone in the context of a sibling, which then replaces nothing.
+    #[doc(hidden)]
+    pub const RESTORE: Actor = Actor(0);
+
     /// The lower 48 bits of `generation` under `member`.
     pub fn new(member: MemberId, generation: u64) -> Actor {
         Actor(u64::from(member.0) << 48 | generation & Actor::GENERATION_MASK)

@@ -401,7 +401,7 @@ fn sibling_of(admin: &Admin, keyspace: KeyspaceId, entry: &Entry) -> Result<Op, 
         |settings: &Keyspace| (settings.mode, settings.resolve) == (Mode::Available, Resolve::Siblings);
     let view = view.filter(|view| view.topology.keyspace(keyspace).is_some_and(keeps_siblings));
     let lineage = view.ok_or("not done: this keyspace keeps no siblings")?.topology.lineage;
-    let dot = Dot { actor: Actor(0), counter: entry.sibling.into() };
+    let dot = Dot { actor: Actor::RESTORE, counter: entry.sibling.into() };
     let stamp = Stamp { hlc: Hlc(0), member: MemberId(0) };
     let seen = Cell::first(Sibling { dot, stamp, body: version::Body::Tombstone, expiry: None });
     Ok(put_of(entry, Some(encode_context(lineage, keyspace, &entry.key, &seen))))

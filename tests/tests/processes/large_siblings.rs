@@ -1,4 +1,4 @@
-//! Siblings that are together longer than a frame are read, repaired, moved and exported.
+//! Siblings that are together longer than a frame are read, repaired, moved, exported and restored.
 
 use crate::command_line::run;
 use crate::full_disk::noise;
@@ -68,6 +68,16 @@ fn two_legal_values_that_merge_beyond_a_frame_block_nothing() {
     let exported = run(&cluster[2], &["export", file.to_str().unwrap()]);
     assert!(exported.status.success(), "{}", complaint(&exported));
     assert!(file.metadata().unwrap().len() > 2 * VALUE_BYTES as u64);
+
+    let (backup, other) = (cluster.root().join("backup"), start(1, &["--resolve", "siblings"]));
+    let backup = backup.to_str().unwrap();
+    for (node, words) in
+        [(&cluster[2], &["backup", backup][..]), (&other[0], &["restore", backup, "--into-cluster"])]
+    {
+        let done = run(node, words);
+        assert!(done.status.success(), "{}", complaint(&done));
+    }
+    expect_values(&other[0], &values);
 
     let resolved = noise(2, 16 << 20);
     assert!(!matches!(put(&cluster[3], &resolved, &context), Reply::Error(_)));

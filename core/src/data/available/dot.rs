@@ -10,7 +10,8 @@ use crate::lsm::{self, Purpose};
 use crate::message::cell_bytes_max;
 use crate::value::Expiry;
 use crate::version::{
-    Body, Cell, Cover, ExpiryMark, Merged, Resolve, SIBLING_COUNT_MAX, SIBLING_COUNT_WARN, Sibling, Stamp,
+    Actor, Body, Cell, Cover, ExpiryMark, Merged, Resolve, SIBLING_COUNT_MAX, SIBLING_COUNT_WARN, Sibling,
+    Stamp,
 };
 use alloc::string::{String, ToString};
 use bytes::Bytes;
@@ -97,7 +98,7 @@ pub fn dot(cx: &mut Context, spec: &mut PutSpec, at: Target<'_>, may_stamp: bool
     if after > SIBLING_COUNT_MAX && after > before && !cx.has_bug(Bug::SiblingBoundIgnored) {
         return Dotted::TooManySiblings(before.min(255) as u8);
     }
-    if after > 1 && outgrows_frame(held_cell, &merged.cell) {
+    if after > 1 && is_too_large(cx, spec, held_cell, &merged.cell) {
         return Dotted::TooManySiblings(before.min(255) as u8);
     }
     let dotted = write(cx, spec, at, merged.cell, winner.is_some());
@@ -109,10 +110,15 @@ pub fn dot(cx: &mut Context, spec: &mut PutSpec, at: Target<'_>, may_stamp: bool
 }
 
 /// Whether a put would add to several values that are too large together. One that replaces more than it brings always passes.
-fn outgrows_frame(held: Option<&Cell>, new: &Cell) -> bool {
+/// A restore brings siblings that have merged before, so it may go as far as a merge.
+fn is_too_large(cx: &Context, spec: &PutSpec, held: Option<&Cell>, new: &Cell) -> bool {
+    let is_restored =
+        spec.context.as_ref().is_some_and(|seen| seen.iter().map(|dot| dot.actor).eq([Actor::RESTORE]));
+    let bytes_max =
+        if is_restored { cell_bytes_max(cx.view().allows_protocol_7()) } else { SIBLINGS_BYTES_MAX };
     let bytes =
         |cell: &Cell| cell.siblings().iter().filter_map(Sibling::value).map(|it| it.len()).sum::<usize>();
-    bytes(new) > SIBLINGS_BYTES_MAX && bytes(new) > held.map_or(0, bytes)
+    bytes(new) > bytes_max && bytes(new) > held.map_or(0, bytes)
 }
 
 /// The expiry that a write of this stamp gives to a value, in place of that of `old`.
