@@ -308,7 +308,8 @@ impl Upkeep {
         let Frozen { table, last } = oldest?;
         self.flushing = Some(Stage::Working(*last));
         let numbers = self.reserve(table.bytes());
-        let is_packed = self.state.version.level_bytes(LEVEL_LAST) >= PACKED_FLUSH_BYTES;
+        // The tables of a bulk load move down as they are, so no merge would compress them.
+        let is_packed = table.is_bulk() || self.state.version.level_bytes(LEVEL_LAST) >= PACKED_FLUSH_BYTES;
         Some(Job::flush(table.clone(), numbers, is_packed, self.options.clone()))
     }
     /// Numbers for the tables that this many bytes make.

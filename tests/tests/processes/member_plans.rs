@@ -133,6 +133,25 @@ fn a_replacement_fails_if_its_successor_is_removed() {
 }
 
 #[test]
+fn a_single_database_that_fits_only_compressed_moves_to_a_disk_of_the_same_size() {
+    let flags = ["--mode", "redis", "--memory", "32M", "--disk-max", "40M"];
+    let mut cluster = start(1, &flags);
+    let mut client = cluster[0].client();
+    for number in 0..6_000 {
+        let mut value = crate::full_disk::noise(number, 1_000);
+        value.resize(10_000, b'.');
+        until(PATIENCE, "the key is written", || {
+            let reply = client.ask_bytes(&[b"SET", dataset::key(number as u64).as_bytes(), &value]).unwrap();
+            if reply.error().is_empty() { Ok(()) } else { Err(reply.error().into()) }
+        });
+    }
+    cluster.add(&flags);
+    cluster.spawn(1);
+    cluster.wait_whole();
+    cluster.wait_agreed(PATIENCE);
+}
+
+#[test]
 fn a_departure_that_does_not_fit_is_warned_of_and_refused() {
     let cluster = start(4, &["--disk-max", "24M", "--shards", "1"]);
     let (is_done, plan) = node_command(&cluster[0], &["drain", "n4", "--plan"]);

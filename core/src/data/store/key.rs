@@ -284,6 +284,12 @@ pub fn partition_of_bound(bytes: &[u8]) -> Option<PartitionId> {
     }
 }
 
+/// The partition of a bound that lies among the records of journals.
+pub fn partition_of_record_bound(bytes: &[u8]) -> Option<PartitionId> {
+    let [RECORDS, p0, p1, ..] = bytes else { return None };
+    Some(PartitionId(u16::from_be_bytes([*p0, *p1])))
+}
+
 /// A range of engine keys, `to` exclusive.
 pub type KeyRange = (Bytes, Bytes);
 

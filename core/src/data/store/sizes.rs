@@ -3,7 +3,7 @@
 //! Journals count their bytes before compression, and trees count only keys. The engine knows the size and the bounds of its
 //! tables. So a table within one partition counts for that, and the rest is shared out by those counts.
 
-use super::key::{Bound, bound_of};
+use super::key::{Bound, bound_of, partition_of_record_bound};
 use super::{RECORD_OVERHEAD_BYTES, Store};
 use crate::base::PartitionId;
 use alloc::vec::Vec;
@@ -18,6 +18,8 @@ struct Row {
     table_bytes: u64,
     /// Of its journals' records, before compression.
     record_bytes: u64,
+    /// Of the tables that have only such records.
+    record_table_bytes: u64,
 }
 
 /// Returns the bytes of those `partitions`, which are sorted, of which the store holds anything.
@@ -28,6 +30,12 @@ pub(super) fn estimate(
     let mut rows: Vec<Row> = partitions.map(|partition| Row::new(store, partition)).collect();
     let mut bytes_of_cell_tables = 0;
     for (from, to, bytes) in store.db.table_spans() {
+        let journals =
+            partition_of_record_bound(from).filter(|it| partition_of_record_bound(to) == Some(*it));
+        if let Some(at) = journals.and_then(|it| rows.binary_search_by_key(&it, |row| row.partition).ok()) {
+            // The tables may still have what was overwritten.
+            rows[at].record_table_bytes = (rows[at].record_table_bytes + bytes).min(rows[at].record_bytes);
+        }
         let (Bound::Cells(first, _), Bound::Cells(last, _)) = (bound_of(from), bound_of(to)) else {
             continue;
         };
@@ -47,10 +55,17 @@ pub(super) fn estimate(
         0 => 0,
         _ => live_bytes.saturating_sub(raw_bytes).max(bytes_of_cell_tables).min(live_bytes),
     };
+    let journal_bytes = raw_bytes.min(live_bytes - cell_bytes);
+    let record_table_bytes = sum(|row| row.record_table_bytes);
     let bytes_of = |row: &Row| {
         share(cell_bytes.min(table_bytes), row.table_bytes, table_bytes)
             + share(cell_bytes.saturating_sub(table_bytes), row.cell_count, cell_count)
-            + share(raw_bytes.min(live_bytes - cell_bytes), row.record_bytes, raw_bytes)
+            + row.record_table_bytes
+            + share(
+                journal_bytes.saturating_sub(record_table_bytes),
+                row.record_bytes - row.record_table_bytes,
+                raw_bytes - record_table_bytes,
+            )
     };
     rows.iter().map(|row| (row.partition, bytes_of(row))).filter(|(_, bytes)| *bytes > 0).collect()
 }
@@ -71,6 +86,6 @@ impl Row {
             let copied_bytes = journal.state.side.as_ref().map_or(0, |side| side.copied_bytes);
             totals.bytes + RECORD_OVERHEAD_BYTES * (totals.keys + totals.elements) + copied_bytes
         });
-        Row { partition, cell_count, table_bytes: 0, record_bytes: record_bytes.sum() }
+        Row { partition, cell_count, table_bytes: 0, record_bytes: record_bytes.sum(), record_table_bytes: 0 }
     }
 }
