@@ -176,6 +176,15 @@ fn force_removal(mode: &str) {
     say(format!("{mode}: {} cells were received, of {key_count} keys", last.0));
     assert!(last.0 < 2.0 * key_count as f64, "pages were sent again and again");
     wait_problem(&cluster[0], "move-lacks-room", "add a node");
+    // Overwrites add no data, but more garbage than the room that the moves have left.
+    let mut overwriter = cluster[1].client();
+    for first in (0..count_of(40)).step_by(50) {
+        let numbers = (first..first + 50).map(|number| number % count_of(6));
+        numbers
+            .for_each(|it| overwriter.push(&[b"SET", dataset::key(it).as_bytes(), &dataset::value(it, 0)]));
+        overwriter.flush().unwrap();
+        (0..50).for_each(|_| assert_eq!(overwriter.receive().unwrap(), Reply::ok()));
+    }
 
     let mut joiner = Node::new(cluster.root(), "n5", &flags);
     joiner.spawn(&["--join", &cluster[0].peer.to_string()]);

@@ -34,15 +34,14 @@ impl RoomReports {
             // A stop ends when there is room, also if no page is wanted any more.
             cx.has_room_for_page(stop.partition, stop.journal, 0);
         }
+        cx.store
+            .make_room(now, cx.status.stop.is_some() || view.extension.waiting_for(view.me).next().is_some());
         let patience = if cx.store.is_compacting() { STOP_MIN_COMPACTING } else { STOP_MIN };
         let stop = cx.status.stop.filter(|(_, since)| *since + patience <= now).map(|(stop, _)| stop);
         if now < self.next_at && stop.is_some() == self.has_reported_stop {
             return;
         }
         (self.next_at, self.has_reported_stop) = (now + REPORT_EVERY, stop.is_some());
-        if cx.status.stop.is_some() || view.extension.waiting_for(view.me).next().is_some() {
-            cx.store.make_room();
-        }
         let held = cx.partitions().filter(|partition| view.owns(*partition) || cx.store.holds(*partition));
         let held: Vec<_> = held.collect();
         let (shard, shard_count, epoch) = (cx.config().shard, cx.config().shard_count, cx.epoch());

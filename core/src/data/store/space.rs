@@ -45,6 +45,8 @@ pub struct Disk {
     compacted_at: Micros,
     /// The engine's count of flushes, and since when it is so many.
     flushes: (u64, Micros),
+    /// That count when it last began to compact all levels.
+    compacted_flushes: u64,
     /// How many removals wait for a flush, and since when it is so many.
     unflushed: (u64, Micros),
     /// The group whose repairs may use the reserve, and until when.
@@ -137,11 +139,15 @@ impl Store {
         self.disk.sizes.clone()
     }
 
-    /// Compacts all levels if that frees enough for a move that lacks room. Half-merged tables may take the room of clients
-    /// meanwhile, so their writes wait for the end.
-    pub fn make_room(&mut self) {
-        if self.hidden_bytes > self.db.stored_bytes() / HIDDEN_PART_FOR_MOVES && !self.is_compacting() {
-            self.disk.reclaim.on_dropped(self.hidden_bytes + self.disk().reserve_bytes / 2);
+    /// While a move lacks room: compacts all levels if that frees enough, or if the disk is low. Nobody counts what is
+    /// overwritten, so any data that came after the last such compaction may have hidden some.
+    pub fn make_room(&mut self, now: Micros, is_move_waiting: bool) {
+        let is_low = self.db.disk_state() == lsm::DiskState::Low;
+        self.disk.reclaim.watch_move(now, is_move_waiting, is_low);
+        let is_worth_it = self.hidden_bytes > self.db.stored_bytes() / HIDDEN_PART_FOR_MOVES;
+        // That compaction has begun with a flush of its own.
+        let has_written = self.db.flushes() > self.disk.compacted_flushes + 1;
+        if is_move_waiting && (is_worth_it || (is_low && has_written)) && !self.is_compacting() {
             self.compact();
         }
     }
@@ -167,6 +173,9 @@ impl Store {
         self.disk.space = space.or(self.disk.space);
         if let Some(space) = self.disk.space {
             self.db.set_space(space, self.disk.shard_count);
+        }
+        if self.db.disk_state() == lsm::DiskState::Room {
+            self.disk.reclaim.on_room();
         }
     }
     /// Has the disk measured, and compacts all levels if that frees enough.
@@ -221,6 +230,7 @@ impl Store {
     /// Compacts all levels.
     pub fn compact(&mut self) {
         self.hidden_bytes = 0;
+        self.disk.compacted_flushes = self.db.flushes();
         self.disk.reclaim.on_compaction_begun();
         self.db.compact();
     }
@@ -255,15 +265,15 @@ impl Store {
         self.db.has_space_for(Purpose::Adding, bytes) == Err(lsm::Error::NoSpace)
     }
 
-    /// Whether new data that finds no space should wait, because kept steps are giving way to it.
+    /// Whether new data that finds no space should wait, because kept steps or garbage are giving way to it.
     pub fn awaits_space(&mut self, bytes: u64) -> bool {
         let DiskReport { state, space, reserve_bytes } = self.disk();
         let Some(space) = space.filter(|_| state != lsm::DiskState::Full) else { return false };
         // Each shard frees its share. A write takes its bytes twice: in the log, and in a table.
         let missing_bytes = (lsm::resume_bytes(reserve_bytes) + 2 * bytes).saturating_sub(space.free_bytes);
-        self.disk
-            .reclaim
-            .ask((missing_bytes / u64::from(self.disk.shard_count)).max(self.reclaimed_bytes_min()))
+        let share = (missing_bytes / u64::from(self.disk.shard_count)).max(self.reclaimed_bytes_min());
+        let reclaim = &mut self.disk.reclaim;
+        reclaim.ask(share) || (state == lsm::DiskState::Low && reclaim.expects_compaction())
     }
 
     /// Fewer bytes of kept steps are not worth a wait.
