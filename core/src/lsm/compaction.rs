@@ -106,6 +106,14 @@ impl MergePlan {
     pub(super) fn upper(&self) -> impl Iterator<Item = &Input> {
         self.inputs.iter().filter(|input| input.level != LEVEL_LAST)
     }
+
+    /// Returns the table of the last level that this cut would leave half merged for good, because the next step begins
+    /// behind it. Its whole file would stay on the disk.
+    pub(super) fn left_behind(&self, cut: &Cut) -> Option<&Table> {
+        let mut lower = self.inputs.iter().filter(|input| input.level == LEVEL_LAST).map(|it| &*it.table);
+        lower.find(|table| table.from < cut.to && cut.to < table.to && table.to <= cut.upper_from)
+    }
+
     /// The ranges that the outcome has to remove from older runs.
     pub(super) fn ranges(&self) -> Ranges {
         let mut ranges = Ranges::default();

@@ -72,6 +72,8 @@ struct Compaction {
     space: u32,
     /// While a purge looks whether its table is worth rewriting: the records that would stay.
     counted: Option<u64>,
+    /// A sweep does not end before this key.
+    cut_min: Bytes,
 }
 
 /// A finished job, to be handed back with [`super::Db::on_job`].
@@ -165,7 +167,7 @@ impl Job {
         let space = options.cache_space;
         // A table from before the sizes were fitted to the disk is split in any case.
         let counted = (plan.is_purge && plan.bytes() <= 2 * u64::from(options.table_bytes)).then_some(0);
-        let compaction = Compaction { plan, merge: None, writer, space, counted };
+        let compaction = Compaction { plan, merge: None, writer, space, counted, cut_min: Bytes::new() };
         Job { task: Task::Compact(Box::new(compaction)), options }
     }
     pub(super) fn install(
@@ -364,9 +366,13 @@ impl Compaction {
                 self.merge = Some(merge);
                 return Ok(None);
             }
-            if self.writer.bytes() >= plan.bytes_max && plan.upper().any(|input| key < &input.table.to[..]) {
+            let is_due = self.writer.bytes() >= plan.bytes_max && key >= &self.cut_min[..];
+            if is_due && plan.upper().any(|input| key < &input.table.to[..]) {
                 let cut = self.cut(storage, key)?;
-                return Ok(Some(JobOutput::Part(self.writer.finish(storage)?, cut)));
+                match plan.left_behind(&cut) {
+                    Some(table) => self.cut_min = table.to.clone(),
+                    None => return Ok(Some(JobOutput::Part(self.writer.finish(storage)?, cut))),
+                }
             }
             if plan.is_purge && (self.counted.is_some() || !merge.is_oldest()) {
                 self.counted = self.counted.map(|count| count + u64::from(merge.is_oldest()));

@@ -126,6 +126,29 @@ fn new_data_stops_at_the_reserve_and_deleting_makes_room_again() {
 }
 
 #[test]
+fn a_pass_over_scattered_overwrites_leaves_no_table_half_merged() {
+    let mut small = Small::new(5);
+    small.measure();
+    let put = |small: &mut Small, key: u32| {
+        let value: Vec<u8> = (0..200).map(|_| small.random.next_u64() as u8).collect();
+        let mut batch = Batch::new();
+        batch.put(&key.to_be_bytes(), &value, false);
+        small.write(Purpose::Adding, &batch).unwrap();
+        small.model.insert(key, value);
+    };
+    let bytes = |small: &Small| small.rig.db.stats().table_bytes.iter().sum::<u64>();
+    (0..5_000).for_each(|key| put(&mut small, key));
+    small.compact();
+    let before = bytes(&small);
+    for round in 0..4 {
+        (0..5_000).filter(|key| key % 130 == 7 * round).for_each(|key| put(&mut small, key));
+        small.compact();
+        assert!(bytes(&small) < before + before / 100, "{} bytes after {before}", bytes(&small));
+    }
+    small.compare();
+}
+
+#[test]
 fn more_deletions_than_the_free_space_holds_take_turns_with_compaction() {
     let mut small = Small::new(4);
     small.measure();
