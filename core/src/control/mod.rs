@@ -64,7 +64,7 @@ pub use spread::Spread;
 use crate::base::{Bug, Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader};
 use crate::message::{ControlMessage, Header, JoinRequest, Word};
 use crate::register::{Answer, Proposal, Proposer};
-use crate::ring::{ClusterView, Disks, Folder, Liveness, Member, Report, Topology, View, fence};
+use crate::ring::{ClusterView, Disks, Folder, Liveness, Member, Report, ShardUse, Topology, View, fence};
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 use consensus::acceptor::TopologyAcceptor;
@@ -383,11 +383,7 @@ impl Control {
                 self.away.on_refill_wish(now, epoch);
                 self.schedule.look_again(now);
             }
-            Input::Disk(report) => {
-                if self.current.as_ref().is_some_and(|current| self.room.on_shard(report, current)) {
-                    self.schedule.look_again(now);
-                }
-            }
+            Input::Disk(report) => self.on_disk(now, report),
             Input::Written => self.folder.on_written(),
             Input::Compared { number, group } => {
                 self.away.on_compared(number, group);
@@ -564,6 +560,16 @@ impl Control {
             self.schedule.look_again(now);
         }
         true
+    }
+
+    fn on_disk(&mut self, now: Micros, report: ShardUse) {
+        let Some(current) = &self.current else { return };
+        if self.room.on_shard(report, current) {
+            self.schedule.look_again(now);
+        }
+        if let Some(disk) = self.room.news_for_all(now, current) {
+            self.detector.members().for_each(|member| self.out.say(member, Word::Disk(disk.clone())));
+        }
     }
 
     fn on_word(&mut self, now: Micros, from: MemberId, word: Word) {

@@ -6,7 +6,8 @@
 //!   `forecast` says how full their disks would be.
 //! - `assignment`, `keyspaces`, `setting` and `users` are requests of operators, which `repeated` keeps.
 //! - `reports` keeps what shards say, and `protocol_gate` whether all members speak the newest protocol.
-//! - `moves` turns a claim into moves. `room` knows the members' disks, and `waiting` puts off the moves that do not fit.
+//! - `moves` turns a claim into moves. `room` knows the members' disks, `disk_news` says when they are told of this one, and
+//!   `waiting` puts off the moves that do not fit.
 //! - `inheritance` has the settings that a recovered cluster must still take over.
 //! - `evolution` computes the next topology, `safeguards` its extension, and `voter_list` its voters.
 //! - `schedule` says when this node proposes it.
@@ -17,6 +18,7 @@ pub mod admission;
 pub mod assignment;
 pub mod away;
 pub mod departure;
+mod disk_news;
 pub mod evolution;
 pub mod forecast;
 pub mod inheritance;

@@ -4,16 +4,13 @@
 //! When one of its shards has stopped, all moves to it wait. It then resumes those that fit by the estimates. Each failure raises
 //! the estimate of the partitions that were on their way, so no page is sent again and again.
 
+use super::disk_news::DiskNews;
 use super::waiting::{RoomRequest, Wish};
 use crate::base::{MemberId, Micros, Order, PartitionId, VecMap};
 use crate::control::consensus::decided::Current;
 use crate::ring::{DiskSpace, DiskUse, Disks, LARGE_COUNT_MAX, ShardUse, Stop, Topology};
 use alloc::{sync::Arc, vec::Vec};
 
-/// A member is told of a change of this node's disk at most so often.
-const TELL_CHANGE_EVERY: Micros = Micros::from_secs(1);
-/// It is told again after this time in any case, for it may have restarted.
-const TELL_EVERY: Micros = Micros::from_secs(5);
 /// A move is resumed if it fits with this part to spare.
 const SPARE_PART: u64 = 8;
 /// Each further failure raises an estimate by this part.
@@ -24,10 +21,7 @@ pub(crate) struct Room {
     /// The latest report of each shard of this node.
     shards: VecMap<u8, ShardUse>,
     disks: Arc<Disks>,
-    /// Counts the changes of this node's own entry in `disks`.
-    version: u64,
-    /// The version that each member was last told, and when.
-    told: VecMap<MemberId, (u64, Micros)>,
+    news: DiskNews,
     /// What failed moves have shown about their partitions.
     corrections: VecMap<PartitionId, Correction>,
     /// A partition has been moving to this node since its start.
@@ -67,7 +61,7 @@ impl Room {
             let disks = Arc::make_mut(&mut self.disks);
             disks.members.insert(current.me, own);
             disks.own_journal = own_journal;
-            self.version += 1;
+            self.news.on_change();
         }
         lacks_room
     }
@@ -81,13 +75,13 @@ impl Room {
     /// Returns what to tell a member of this node's disk, if it is time to.
     pub fn news_for(&mut self, now: Micros, member: MemberId, current: &Current) -> Option<DiskUse> {
         let own = self.disks.members.get(&current.me).filter(|_| current.extension.allows_protocol_7())?;
-        let is_due = self.told.get(&member).is_none_or(|(version, at)| {
-            now.since(*at) >= if *version == self.version { TELL_EVERY } else { TELL_CHANGE_EVERY }
-        });
-        is_due.then(|| {
-            self.told.insert(member, (self.version, now));
-            own.clone()
-        })
+        self.news.take_answer(now, member).then(|| own.clone())
+    }
+
+    /// Returns what to tell all members of this node's disk, if it is time to.
+    pub fn news_for_all(&mut self, now: Micros, current: &Current) -> Option<DiskUse> {
+        let own = self.disks.members.get(&current.me).filter(|_| current.extension.allows_protocol_7())?;
+        self.news.take_announcement(now, own.space, current.topology.members.len()).then(|| own.clone())
     }
 
     /// Follows a topology that comes into force after `before`.
@@ -103,7 +97,7 @@ impl Room {
         if !extension.is_gaining(topology, *me) {
             self.corrections.clear();
         }
-        self.told.retain(|id, _| topology.member(*id).is_some());
+        self.news.follow(topology);
         let has_same_disk = |id: &MemberId| {
             let store = |topology: &Topology| topology.member(*id).map(|member| member.store);
             before.is_some_and(|before| store(&before.topology) == store(topology))
