@@ -8,7 +8,8 @@
 //! - `journal` is what an owner holds of a strong keyspace's partition. `steps` changes that, and `copies` copies it.
 //! - `reads`, `page` and `durable` queue those who wait for a value, a page or the log. `prefetch` warms the caches.
 //! - `engine` turns the engine's log writes and jobs into outputs, and `space` looks after a disk that fills up.
-//!   `sizes` estimates what each partition takes there, and `reclaim` has kept steps give way to writes.
+//!   `sizes` estimates what each partition takes there. `reclaim` has kept steps give way to writes, and `shortage` lets
+//!   writes wait for a compaction.
 //! - Derived: `trees` (each a `tree` with its `expiries`), the ledger of `hints`, and the `large_cells`. A start takes the trees from a
 //!   `checkpoint` and each `tree_change` since, or has to `rebuild` them.
 //! - `repaired` keeps how far each of the `groups` of partitions is repaired, and `actors` gives dots.
@@ -35,6 +36,7 @@ mod steps;
 
 mod engine;
 mod reclaim;
+mod shortage;
 mod sizes;
 mod space;
 

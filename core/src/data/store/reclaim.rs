@@ -2,14 +2,11 @@
 //!
 //! Steps are kept for owners that are behind. They are dropped as the disk fills, but only a compaction frees their space. A
 //! write that this space would let in waits for it, and is not refused. Meanwhile only few steps are kept.
-//!
-//! A move that waits has left clients little room. So there a write also waits whenever the disk has just become low: each shard
-//! then compacts away what that move had copied and what has been overwritten since, and none knows what the others will free.
 
 use crate::base::Micros;
 
 /// Writes are refused if a compaction has not made room after so long.
-const WAIT_MAX: Micros = Micros::from_secs(10);
+pub(super) const WAIT_MAX: Micros = Micros::from_secs(10);
 
 #[derive(Debug, Clone, Default)]
 pub struct Reclaim {
@@ -20,9 +17,6 @@ pub struct Reclaim {
     /// Of those that the compaction under way frees.
     compacting_bytes: u64,
     wait: Wait,
-    /// When the disk was first seen low beside a move that waits.
-    low_since: Option<Micros>,
-    expects_compaction: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -39,21 +33,6 @@ enum Wait {
 impl Reclaim {
     pub fn on_dropped(&mut self, bytes: u64) {
         self.dropped_bytes += bytes;
-    }
-
-    pub fn watch_move(&mut self, now: Micros, is_move_waiting: bool, is_low: bool) {
-        self.low_since = (is_move_waiting && is_low).then(|| self.low_since.unwrap_or(now));
-        self.expects_compaction = is_move_waiting && self.low_since.is_none_or(|at| now < at + WAIT_MAX);
-    }
-
-    /// A measurement has shown room for new data.
-    pub fn on_room(&mut self) {
-        self.low_since = None;
-    }
-
-    /// Whether a write that finds the disk low should wait for the compactions beside a move.
-    pub fn expects_compaction(&self) -> bool {
-        self.expects_compaction
     }
 
     pub fn on_compaction_begun(&mut self) {
@@ -117,20 +96,6 @@ mod tests {
         reclaim.on_compacted();
         reclaim.tick(Micros(2), 0, 10);
         assert!(!reclaim.ask(10) && !reclaim.is_wanted());
-    }
-
-    #[test]
-    fn beside_a_waiting_move_writes_wait_each_time_that_the_disk_becomes_low() {
-        let mut reclaim = Reclaim::default();
-        reclaim.watch_move(Micros(0), false, true);
-        assert!(!reclaim.expects_compaction());
-        reclaim.watch_move(Micros(0), true, true);
-        assert!(reclaim.expects_compaction());
-        reclaim.on_room();
-        reclaim.watch_move(WAIT_MAX, true, true);
-        assert!(reclaim.expects_compaction());
-        reclaim.watch_move(WAIT_MAX + WAIT_MAX, true, true);
-        assert!(!reclaim.expects_compaction());
     }
 
     #[test]

@@ -4,6 +4,7 @@
 
 use super::journal::Journal;
 use super::reclaim::Reclaim;
+use super::shortage::Shortage;
 use super::{RECORD_OVERHEAD_BYTES, Record, Store, group_of, sizes};
 use crate::base::{Micros, PartitionId};
 use crate::data::io::{DiskReport, Outbox, Work};
@@ -58,6 +59,7 @@ pub struct Disk {
     /// The latest estimate of what each partition takes, sorted.
     sizes: Vec<(PartitionId, u64)>,
     pub(super) reclaim: Reclaim,
+    shortage: Shortage,
 }
 
 impl Disk {
@@ -143,7 +145,7 @@ impl Store {
     /// overwritten, so any data that came after the last such compaction may have hidden some.
     pub fn make_room(&mut self, now: Micros, is_move_waiting: bool) {
         let is_low = self.db.disk_state() == lsm::DiskState::Low;
-        self.disk.reclaim.watch_move(now, is_move_waiting, is_low);
+        self.disk.shortage.tick(now, is_low, is_move_waiting);
         let is_worth_it = self.hidden_bytes > self.db.stored_bytes() / HIDDEN_PART_FOR_MOVES;
         // That compaction has begun with a flush of its own.
         let has_written = self.db.flushes() > self.disk.compacted_flushes + 1;
@@ -174,9 +176,7 @@ impl Store {
         if let Some(space) = self.disk.space {
             self.db.set_space(space, self.disk.shard_count);
         }
-        if self.db.disk_state() == lsm::DiskState::Room {
-            self.disk.reclaim.on_room();
-        }
+        self.disk.shortage.on_measured(self.db.disk_state() == lsm::DiskState::Room, self.is_compacting());
     }
     /// Has the disk measured, and compacts all levels if that frees enough.
     pub(super) fn tend_space(&mut self, out: &mut Outbox, now: Micros) {
@@ -272,8 +272,7 @@ impl Store {
         // Each shard frees its share. A write takes its bytes twice: in the log, and in a table.
         let missing_bytes = (lsm::resume_bytes(reserve_bytes) + 2 * bytes).saturating_sub(space.free_bytes);
         let share = (missing_bytes / u64::from(self.disk.shard_count)).max(self.reclaimed_bytes_min());
-        let reclaim = &mut self.disk.reclaim;
-        reclaim.ask(share) || (state == lsm::DiskState::Low && reclaim.expects_compaction())
+        self.disk.reclaim.ask(share) || (state == lsm::DiskState::Low && self.disk.shortage.is_temporary())
     }
 
     /// Fewer bytes of kept steps are not worth a wait.
