@@ -50,7 +50,7 @@ pub enum Code {
     MemberDown,
     /// The disk will soon be full.
     DiskLow,
-    /// The disk is too full for writes that add data.
+    /// The disk is too full for writes that add data, or for the share of a joiner.
     DiskFull,
     /// The disk has failed, or has returned damaged data.
     DiskFailed,
@@ -321,6 +321,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
             list.0.extend(catching_up::problem(view, facts));
             list.0.extend(copies::crowded_zones(view, facts));
             list.0.extend(room::waiting_moves(view, facts));
+            list.0.extend(room::too_small(view, facts));
             list.0.extend(room::no_spare_room(view, facts));
             list.0.extend(room::unstored_value(facts));
             list.0.extend(copies::unsendable_key(view, facts));

@@ -77,6 +77,7 @@ fn a_new_node_whose_disk_is_too_small_is_drained_as_the_status_says() {
     cluster.add(&["--disk-max", "8M"]);
     cluster.spawn(3);
     wait_logged(&cluster[3], "is a member now");
+    wait_problem(&cluster[3], "disk-full", "kvorum node drain n4");
     wait_problem(&cluster[3], "move-lacks-room", "kvorum node drain n4");
     let (is_done, said) = node_command(&cluster[0], &["drain", "n4", "--yes"]);
     assert!(is_done, "{said}");

@@ -14,7 +14,6 @@ const LOSSES_IN_ZONE_MAX: usize = 2;
 /// One problem for each member that moves wait for. Before the gate a move cannot be put off, so it only stands still.
 pub(super) fn waiting_moves(view: &ClusterView, facts: &Facts) -> Vec<Problem> {
     let (topology, extension) = (&*view.topology, &*view.extension);
-    let is_anybody_leaving = topology.members.iter().any(|member| member.leaving);
     let problem = |Member { id, name, .. }: &Member| {
         let missing_bytes = facts.disks.members.get(id).and_then(|disk| disk.missing_bytes);
         let count = match missing_bytes {
@@ -27,12 +26,31 @@ pub(super) fn waiting_moves(view: &ClusterView, facts: &Facts) -> Vec<Problem> {
         let remedy = Remedy::MakeRoomForMove {
             name: name.clone(),
             missing_mib: missing_bytes.map(|bytes| bytes.div_ceil(1 << 20)),
-            // The drain of an owner would give the others still more to take.
-            may_drain: extension.newcomers.contains(id) || !is_anybody_leaving,
+            may_drain: may_drain(view, *id),
         };
         (count > 0).then(|| Problem::new(Code::MoveLacksRoom, Severity::Warning, message, remedy))
     };
     topology.members.iter().filter_map(problem).collect()
+}
+
+/// Whether the drain of a member would end its shortage. Beside a departure, the drain of an owner would give the others still
+/// more to take.
+fn may_drain(view: &ClusterView, id: MemberId) -> bool {
+    view.extension.newcomers.contains(&id) || view.topology.members.iter().all(|member| !member.leaving)
+}
+
+/// A joiner stops before its disk is full. It lists `disk-full` all the same, because alerts and programs know a node that is too
+/// small for its share by that code. One that has to take the share of a member that leaves is not too small.
+pub(super) fn too_small(view: &ClusterView, facts: &Facts) -> Option<Problem> {
+    if matches!(facts.disk, Disk::Full { .. }) || !may_drain(view, view.me) {
+        return None;
+    }
+    let (name, missing_bytes) = (&facts.name, facts.disks.members.get(&view.me)?.missing_bytes?);
+    let message = format!(
+        "the disk of {name} is too full for its share of the keys: about {} MiB more must be free",
+        missing_bytes.div_ceil(1 << 20),
+    );
+    Some(Problem::new(Code::DiskFull, Severity::Critical, message, Remedy::MakeRoomOrDrain(name.clone())))
 }
 
 /// A disk takes new data, but not one large value. A full disk is a problem of its own.

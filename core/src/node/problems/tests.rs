@@ -209,6 +209,24 @@ fn the_loss_of_a_member_is_warned_of_only_if_a_known_disk_could_not_take_its_sha
 }
 
 #[test]
+fn a_node_counts_as_full_if_its_own_share_does_not_fit() {
+    let found = |is_another_leaving| {
+        let (mut view, mut disks) = (cluster(4), Disks::default());
+        Arc::make_mut(&mut view.view.topology).members[1].leaving = is_another_leaving;
+        disks.members.insert(view.me, DiskUse { missing_bytes: Some(3 << 20), ..DiskUse::default() });
+        let mut list = with_facts(&view, Facts { disks: Arc::new(disks), ..Facts::default() });
+        list.retain(|(code, _)| *code == Code::DiskFull);
+        list
+    };
+    assert_eq!(found(true), []);
+    let full = found(false);
+    assert!(
+        matches!(&full[..], [(_, text)] if text.contains("about 3 MiB") && text.contains("node drain n0")),
+        "{full:?}"
+    );
+}
+
+#[test]
 fn a_key_that_cannot_be_sent_is_listed_without_its_name() {
     let cell = LargeCell { keyspace: KeyspaceId(2), key: "secret".into(), bytes: 130 << 20 };
     let found = with_facts(&cluster(3), Facts { unsendable: Some(cell), ..Facts::default() });
