@@ -33,15 +33,20 @@ impl Leadership {
         self.0.get_mut(id).needed_at = now;
     }
 
-    /// Forgets the leader of a journal, unless it `is_kept`.
-    pub fn retain(&mut self, id: JournalId, is_kept: impl Fn(MemberId) -> bool) {
-        self.0.get_mut(id).leader.take_if(|(leader, _)| !is_kept(*leader));
+    pub fn forget_leader(&mut self, id: JournalId) {
+        self.0.get_mut(id).leader = None;
     }
 
     /// Returns the leader that has just been at work. It has longer while a large step is open, because a
     /// successor would have to store that step too, and be displaced during the same pause.
+    ///
+    /// A former owner never counts, although a late message may still name it.
     pub fn working_leader(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
         let (leader, at) = self.0.get(id)?.leader?;
+        let state = cx.partition(id.partition);
+        if !state.owners.contains(&leader) && !state.next.contains(&leader) {
+            return None;
+        }
         let open = cx.store.journal(id).accepted.values().next_back().map(|(_, step)| step.bytes());
         let is_there = cx.transport.health(leader, id.partition) != Health::Gone;
         let is_working = match cx.now().mono.since(at) {

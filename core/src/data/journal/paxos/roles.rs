@@ -703,8 +703,6 @@ impl<M: StateMachine> Paxos<M> {
         }
         if self.follower.on_view(cx, id) {
             self.acceptor.reset(id);
-            // A leader that is still an owner is still at work.
-            self.leadership.retain(id, |leader| cx.partition(id.partition).owners.contains(&leader));
             #[cfg(test)]
             if let Some(leader) = self.leadership.working_leader(cx, id) {
                 crate::base::tests::Mark::ViewMeetsProposer.hit_if(leader != cx.me());
@@ -733,7 +731,7 @@ impl<M: StateMachine> Paxos<M> {
         for id in dropped {
             self.follower.reset(id);
             self.acceptor.reset(id);
-            self.leadership.retain(id, |_| false);
+            self.leadership.forget_leader(id);
             machine.on_branch_dropped(id);
         }
         inherited

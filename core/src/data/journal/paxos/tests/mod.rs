@@ -279,6 +279,23 @@ fn a_joint_quorum_needs_a_majority_of_the_old_owners_and_one_of_the_new() {
     }
 }
 
+/// A decline that was on its way during a move names the former leader. A request passes over owners only, so
+/// it would be sent there again and again, and each such decline would renew the hint.
+#[test]
+fn no_request_is_redirected_to_a_former_owner() {
+    let redirect_after_hint = |node: &mut Node| {
+        node.paxos.leadership.note_leader(JOURNAL, MemberId(0), node.cx.now().mono);
+        node.paxos.redirect(&node.cx, JOURNAL, &[])
+    };
+    let mut cluster = Cluster::new(4, 3);
+    cluster.change_owners(&[0, 1, 2], &[1, 2, 3], &[0, 1, 2, 3]);
+    assert_eq!(cluster.act(3, redirect_after_hint), Some(MemberId(0)));
+
+    cluster.change_owners(&[1, 2, 3], &[], &[0, 1, 2, 3]);
+    assert_eq!(cluster.act(3, |node| node.paxos.redirect(&node.cx, JOURNAL, &[])), None);
+    assert_eq!(cluster.act(3, redirect_after_hint), None);
+}
+
 #[test]
 fn a_change_of_the_owners_ends_a_term() {
     let mut cluster = Cluster::new(4, 3);
