@@ -16,7 +16,7 @@ use super::planning::evolution::{self, Requests};
 use super::planning::inheritance::Inheritance;
 use super::planning::learners::Learners;
 use super::planning::newcomers::explain_call_off;
-use super::planning::reports::{Reports, Subject, holds};
+use super::planning::reports::{Reports, Subject};
 use super::planning::schedule::Schedule;
 use super::recovery::founding::is_succeeded_by;
 use super::recovery::introductions;
@@ -567,7 +567,7 @@ impl Control {
             let is_leaving = topology.member(*me).is_some_and(|member| member.leaving && !member.refilling);
             let keeps = |(id, state): (PartitionId, &PartitionState)| {
                 let is_told = || self.reports.has_own(Subject::HandedOver(id), state.since);
-                holds(state, *me) || (state.releasing.contains(me) && !is_told())
+                state.is_owned_by(*me) || (state.releasing.contains(me) && !is_told())
             };
             is_leaving && !evolution::partitions(topology).any(keeps)
         });

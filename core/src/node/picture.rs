@@ -395,9 +395,12 @@ pub fn node_picture(
     hints: &[HintCount],
     differing: &VecSet<PartitionId>,
 ) -> NodePicture {
-    let held = view.topology.partitions.iter().enumerate().filter(|(_, state)| {
-        state.owners.contains(&view.me) || state.next.contains(&view.me) || state.releasing.contains(&view.me)
-    });
+    let held = view
+        .topology
+        .partitions
+        .iter()
+        .enumerate()
+        .filter(|(_, state)| state.is_owned_by(view.me) || state.releasing.contains(&view.me));
     NodePicture {
         name: String::from(name),
         state,

@@ -83,7 +83,7 @@ impl Plan {
         // Whoever leaves takes nothing new into its keeping.
         let may_keep =
             |id| view.is_usable(id) && view.topology.member(id).is_some_and(|member| !member.leaving);
-        walk.retain(|id| !state.owners.contains(id) && !state.next.contains(id) && may_keep(*id));
+        walk.retain(|id| !state.is_owned_by(*id) && may_keep(*id));
         walk
     }
     /// The next member of the walk that could take the seats of `owner` and holds none yet.

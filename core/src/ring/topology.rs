@@ -187,6 +187,12 @@ impl PartitionState {
         if self.next.is_empty() { &self.owners } else { &self.next }
     }
 
+    /// Whether `member` is an owner of the partition, or is to be one.
+    #[inline]
+    pub(crate) fn is_owned_by(&self, member: MemberId) -> bool {
+        self.owners.contains(&member) || self.next.contains(&member)
+    }
+
     /// Whether the partition is moving to `member`.
     pub(crate) fn is_gained_by(&self, member: MemberId) -> bool {
         self.next.contains(&member) && !self.owners.contains(&member)

@@ -65,7 +65,6 @@ impl View {
     }
     /// Whether this node is, or is becoming, an owner of `partition`.
     pub fn owns(&self, partition: PartitionId) -> bool {
-        self.partition(partition)
-            .is_some_and(|state| state.owners.contains(&self.me) || state.next.contains(&self.me))
+        self.partition(partition).is_some_and(|state| state.is_owned_by(self.me))
     }
 }

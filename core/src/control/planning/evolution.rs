@@ -20,7 +20,7 @@ use super::keyspaces::KeyspaceRequest;
 use super::learners;
 use super::moves::{former_copies, reclaim};
 use super::newcomers::call_off;
-use super::reports::{Reports, Subject, holds};
+use super::reports::{Reports, Subject};
 use super::safeguards::extend;
 use super::setting::Setting;
 use super::users::UsersRequest;
@@ -119,7 +119,7 @@ impl Requests<'_> {
         member.refilling && !member.leaving && !member.away && self.is_refilled(topology, member.id)
     }
     fn is_refilled(&self, topology: &Topology, member: MemberId) -> bool {
-        let mut held = partitions(topology).filter(|(_, state)| holds(state, member));
+        let mut held = partitions(topology).filter(|(_, state)| state.is_owned_by(member));
         held.all(|(id, state)| {
             self.reports.has(Subject::Refilled(id), member, state.since)
                 || (state.is_to_merge(member) && self.is_ready(id, state, member))
@@ -357,7 +357,7 @@ fn set_refilling(topology: &mut Topology, id: MemberId, refilling: bool) {
         }
     }
     // Whose word counts has changed wherever it is an owner: requests of before must not mix with those of now.
-    for state in topology.partitions.iter_mut().filter(|state| holds(state, id)) {
+    for state in topology.partitions.iter_mut().filter(|state| state.is_owned_by(id)) {
         state.since = epoch;
     }
 }
@@ -492,7 +492,7 @@ fn retire(topology: &mut Topology) {
     let given_up: Vec<MemberId> = given_up.collect();
     topology.partitions.iter_mut().for_each(|state| state.releasing.retain(|id| !given_up.contains(id)));
     let is_held = |id: &MemberId| {
-        let sets = |state: &PartitionState| holds(state, *id) || state.releasing.contains(id);
+        let sets = |state: &PartitionState| state.is_owned_by(*id) || state.releasing.contains(id);
         topology.partitions.iter().any(sets)
     };
     let is_gone = |member: &&Member| member.leaving && !is_held(&member.id);

@@ -13,7 +13,6 @@
 //! Source: Ongaro, "Consensus: Bridging Theory and Practice", §4.2.1.
 
 use super::evolution::{Requests, partitions};
-use super::reports::holds;
 use crate::base::{Bug, MemberId, Micros, ShardIndex, VecMap};
 use crate::ring::{Extension, PartitionState, Topology};
 use alloc::vec::Vec;
@@ -89,7 +88,7 @@ pub(super) fn decide(
     let (mut has_learners, mut has_new_ones) = (false, false);
     for ((_, state), before) in partitions(next).zip(&topology.partitions) {
         has_learners |= learners_of(state).next().is_some();
-        has_new_ones |= learners_of(state).any(|learner| !holds(before, learner));
+        has_new_ones |= learners_of(state).any(|learner| !before.is_owned_by(learner));
     }
     // A member that this decision changes may have lost what it had caught up with.
     let is_promoted = can_promote(topology, requests) && next.members == topology.members;

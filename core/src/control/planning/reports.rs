@@ -3,7 +3,7 @@
 
 use crate::base::BTreeMap;
 use crate::base::{Epoch, MemberId, Micros, PartitionId};
-use crate::ring::{PartitionState, Report, Topology};
+use crate::ring::{Report, Topology};
 use alloc::vec::Vec;
 
 /// Between two rounds of telling the same reports to those who may propose.
@@ -108,13 +108,8 @@ fn is_awaited(topology: &Topology, member: MemberId, subject: Subject, epoch: Ep
         // An owner says so only of a partition that is being merged from all members.
         Subject::Transferred(_) => state.owners.contains(&member),
         Subject::Refilled(_) => {
-            topology.member(member).is_some_and(|member| member.refilling) && holds(state, member)
+            topology.member(member).is_some_and(|member| member.refilling) && state.is_owned_by(member)
         }
         Subject::HandedOver(_) => state.releasing.contains(&member),
     }
-}
-
-/// Whether `member` is an owner of the partition, or is to be one.
-pub(crate) fn holds(state: &PartitionState, member: MemberId) -> bool {
-    state.owners.contains(&member) || state.next.contains(&member)
 }

@@ -423,7 +423,7 @@ impl GetOp {
             self.answers.iter().filter(|(_, answer)| differs && answer.as_ref() != Some(&bytes))
         {
             let state = cx.partition(self.partition);
-            if state.owners.contains(member) || state.next.contains(member) {
+            if state.is_owned_by(*member) {
                 cx.counters.read_repairs += 1;
                 cx.trace_op(Kind::ReadRepaired, self.id, &[u32::from(member.0)]);
                 let (keyspace, key, cell) = (self.keyspace, self.key.clone(), bytes.clone());

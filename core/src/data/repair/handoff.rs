@@ -155,7 +155,7 @@ impl Handoff {
         let Some((target, place)) = place_of_hint(&hint_key) else { return };
         let Some(state) = cx.view().partition(place.partition) else { return };
         let is_away = |id: &MemberId| cx.view().topology.is_away(*id);
-        let is_owner = (state.owners.contains(&target) || state.next.contains(&target)) && !is_away(&target);
+        let is_owner = state.is_owned_by(target) && !is_away(&target);
         let mut awaiting =
             Members::from_slice(if is_owner { core::slice::from_ref(&target) } else { &state.owners });
         // Who gains the partition may have been filled from the target before this.

@@ -18,7 +18,7 @@ pub fn drop_if_released(cx: &mut Context, partition: PartitionId, state: &Partit
     if state.next.is_empty() && state.owners.contains(&me) {
         return;
     }
-    let owns = state.owners.contains(&me) || state.next.contains(&me);
+    let owns = state.is_owned_by(me);
     let is_early = cx.has_bug(Bug::OldOwnerDropsEarly) && !state.next.is_empty() && !state.next.contains(&me);
     let is_released = !owns && !state.releasing.contains(&me);
     // What it holds may be all that is left of some writes.

@@ -41,7 +41,7 @@ pub fn positions(cx: &mut Context, peer: MemberId, group: u8) -> Positions {
     let is_shared = |id: JournalId| {
         let state = cx.partition(id.partition);
         !cx.view().extension.is_merging(id.partition)
-            && [cx.me(), peer].iter().all(|it| state.owners.contains(it) || state.next.contains(it))
+            && [cx.me(), peer].iter().all(|it| state.is_owned_by(*it))
     };
     let journals = cx.store.journals();
     let ids =

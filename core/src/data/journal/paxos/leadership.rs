@@ -43,8 +43,7 @@ impl Leadership {
     /// A former owner never counts, although a late message may still name it.
     pub fn working_leader(&self, cx: &Context, id: JournalId) -> Option<MemberId> {
         let (leader, at) = self.0.get(id)?.leader?;
-        let state = cx.partition(id.partition);
-        if !state.owners.contains(&leader) && !state.next.contains(&leader) {
+        if !cx.partition(id.partition).is_owned_by(leader) {
             return None;
         }
         let open = cx.store.journal(id).accepted.values().next_back().map(|(_, step)| step.bytes());
