@@ -1,11 +1,44 @@
-//! The `kvorum` binary.
-
-mod allocator;
+//! The `kvorum` binary. It chooses the allocator, which the library leaves to its users, and runs the command line.
 
 use std::process::ExitCode;
+use std::thread;
+use std::time::Duration;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+const PURGE_EVERY: Duration = Duration::from_millis(250);
+
+// SAFETY: this is the signature in `mimalloc.h`. Any thread may call it at any time, and it touches only free memory.
+#[expect(unsafe_code, reason = "the crate has no safe function for it")]
+unsafe extern "C" {
+    safe fn mi_collect(force: bool);
+}
 
 fn main() -> ExitCode {
-    allocator::set_up();
+    set_up_allocator();
     kvorum_server::admin::set_page(kvorum_embed::page!());
     kvorum_server::cli::main()
+}
+
+/// Keeps the process from holding memory that it does not use.
+fn set_up_allocator() {
+    // With huge pages a small node takes twice the memory, and is not measurably faster. If this fails, that is all that happens.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
+    start_purging();
+}
+
+/// Gives free memory back to the system. By itself, mimalloc does so only while more is freed, so a node that falls quiet after
+/// a flush would keep the room of its memtables.
+fn start_purging() {
+    // Without the thread the program only keeps more memory.
+    let _ = thread::Builder::new().name("purge".into()).spawn(|| {
+        // mimalloc ignores a thread that has never allocated.
+        std::hint::black_box(Box::new(0));
+        loop {
+            thread::sleep(PURGE_EVERY);
+            mi_collect(true);
+        }
+    });
 }

@@ -2,10 +2,10 @@
 //! request, so the command needs to reach only one admin port. A node keeps only some steps for a backup.
 
 use super::Admin;
-use crate::access::{Login, Users};
-use crate::backup::wire::{self, Cursor, JournalQuery, Page, PageQuery, Survey};
-use crate::disk::Disk;
+use crate::api::backup::wire::{self, Cursor, JournalQuery, Page, PageQuery, Survey};
+use crate::host::disk::Disk;
 use crate::reactor::{ShardMail, ShardTables};
+use crate::shared::access::{Login, Users};
 use axum::Extension;
 use axum::extract::{Query, State};
 use bytes::Bytes;

@@ -1,8 +1,8 @@
-//! Keeps requests for keys on the admin port within the [budget](crate::budget) that all clients share. The rules are those of
+//! Keeps requests for keys on the admin port within the [budget](crate::shared::budget) that all clients share. The rules are those of
 //! Redis clients: a request has a small share, waits for more, and is cut off if it stalls while the budget is used up.
 
 use super::{Admin, problem};
-use crate::budget::{Account, Budget, SHARE_BYTES, STALL_TIME, STALL_TIME_OF_SLOW, Urgency};
+use crate::shared::budget::{Account, Budget, SHARE_BYTES, STALL_TIME, STALL_TIME_OF_SLOW, Urgency};
 use axum::body::{Body, HttpBody};
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};

@@ -2,7 +2,7 @@
 //! doubt, because it may have been done; a read is reported as not done.
 
 use super::Admin;
-use crate::disk::Disk;
+use crate::host::disk::Disk;
 use crate::reactor::{Calls, Mail, NOT_BEGUN, ShardMail, ShardTables, unanswered};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;

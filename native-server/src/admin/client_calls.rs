@@ -7,11 +7,11 @@
 use super::kv::bad;
 use super::spread::{WAIT_MAX, confirm};
 use super::{Admin, named_clients, problem, subscribers};
-use crate::access::{Actor, Change, User, Users, random};
 use crate::command::rights::no_member;
 use crate::command::{AdminCall, AdminCallDone, CommandError};
-use crate::feed::Demand;
 use crate::reactor::{Caller, Mail, ShardMail};
+use crate::shared::access::{Actor, Change, User, Users, random};
+use crate::shared::feed::Demand;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};

@@ -2,9 +2,9 @@
 //! then answers them itself; if it takes longer, they are told why it is not ready.
 
 use super::guard;
-use crate::certificates::Certificates;
-use crate::keepalive::keep_alive;
-use crate::stream::{AsyncStream, Stream, keep_little_unsent};
+use crate::host::certificates::Certificates;
+use crate::host::keepalive::keep_alive;
+use crate::host::stream::{AsyncStream, Stream, keep_little_unsent};
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::get;

@@ -5,9 +5,9 @@
 use super::Admin;
 use super::login::while_permitted;
 use super::sampling::{Sampler, Totals, is_always_kept};
-use crate::access::Login;
-use crate::clock::Clock;
+use crate::host::clock::Clock;
 use crate::reactor::Events;
+use crate::shared::access::Login;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::State;

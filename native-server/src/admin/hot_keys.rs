@@ -4,7 +4,7 @@ use super::Admin;
 use super::keyspaces::Within;
 use super::members::Extent;
 use super::words::OwnedWord;
-use crate::access::{KeyUse, Login};
+use crate::shared::access::{KeyUse, Login};
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};

@@ -4,10 +4,10 @@
 use super::browse::parameter;
 use super::early::Queue;
 use super::{Admin, percent_decode, problem};
-use crate::access::{Actor, Denied, KeyUse, Login, LoginError, Port, User};
 use crate::command::CommandError;
 use crate::command::rights::{forbidden_key, no_member, permit_named};
-use crate::stream::canonical;
+use crate::host::stream::canonical;
+use crate::shared::access::{Actor, Denied, KeyUse, Login, LoginError, Port, User};
 use axum::Extension;
 use axum::extract::connect_info::Connected;
 use axum::extract::{ConnectInfo, Request, State};
@@ -143,7 +143,7 @@ pub async fn identify(
                 access.refuse_user(
                     Port::Admin,
                     address.ip(),
-                    &crate::access::name_in(&given),
+                    &crate::shared::access::name_in(&given),
                     format!("addr={address}"),
                 );
             }

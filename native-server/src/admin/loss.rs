@@ -2,7 +2,7 @@
 //! accept-loss` repeats the request until it is decided.
 
 use super::{Admin, problem};
-use crate::disk::Disk;
+use crate::host::disk::Disk;
 use crate::reactor::{ShardMail, ShardTables};
 use axum::Json;
 use axum::extract::State;

@@ -2,8 +2,8 @@
 //! TLS handshake costs more than most of them.
 
 use super::Admin;
-use crate::member_states::others;
-use crate::stream::AsyncStream;
+use crate::host::stream::AsyncStream;
+use crate::shared::member_states::others;
 use axum::body::{Body, to_bytes};
 use axum::http::{Method, Request, StatusCode, header};
 use bytes::Bytes;

@@ -2,9 +2,9 @@
 //! that can fall has to be listed in `GAUGES`.
 
 use super::Admin;
-use crate::access::Port;
 use crate::command::{process, specs};
 use crate::reactor::{BOUNDS_US, Family, Histogram, ThreadCounters};
+use crate::shared::access::Port;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
@@ -87,7 +87,7 @@ fn process_lines(admin: &Admin, text: &mut Text) {
         "The rate to which clients' writes are slowed down; 0 while they are not.",
         &admin.shared.write_rate().unwrap_or(0),
     );
-    let lost = crate::log::lines_lost();
+    let lost = crate::host::log::lines_lost();
     text.one(
         "kvorum_log_lines_lost_total",
         "counter",
@@ -104,7 +104,7 @@ fn process_lines(admin: &Admin, text: &mut Text) {
     let age =
         admin.last_backup.age_seconds(admin.now_ms()).map_or("+Inf".into(), |seconds| seconds.to_string());
     text.one("kvorum_backup_age_seconds", "gauge", "Seconds since the last complete backup began.", &age);
-    let failed = crate::reloads::so_far().failed_count;
+    let failed = crate::host::reloads::so_far().failed_count;
     text.one("kvorum_reloads_failed_total", "counter", "Reloads that could not use a file.", &failed);
     text.head("kvorum_logins_refused_total", "counter", "Logins with a wrong user or password, by port.");
     for (port, name) in Port::ALL {

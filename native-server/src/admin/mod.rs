@@ -68,8 +68,8 @@ pub use problems::Reported;
 pub use sizes::Sizes;
 pub use words::Elements;
 
+use crate::host::stream::Stream;
 use crate::reactor::{AdminCallReceiver, Shared, why_unready};
-use crate::stream::Stream;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};

@@ -55,7 +55,7 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) ->
             .collect(),
         older: answers.older,
         left_behind: answers.left_behind,
-        reload_failures: crate::reloads::so_far().failures.into_iter().map(|(_, why)| why).collect(),
+        reload_failures: crate::host::reloads::so_far().failures.into_iter().map(|(_, why)| why).collect(),
         is_behind_topology: shared.is_behind.load(Ordering::Relaxed),
         standing: standing(snapshots),
         given_mode: shared.settings.tuning.get().given_mode,

@@ -4,8 +4,8 @@
 use super::events::send;
 use super::login::while_permitted;
 use super::{Admin, problem};
-use crate::access::Login;
-use crate::stream::AsyncStream;
+use crate::host::stream::AsyncStream;
+use crate::shared::access::Login;
 use axum::Extension;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
 use axum::extract::{Path, State};

@@ -3,8 +3,8 @@
 use super::Admin;
 use super::members::Extent;
 use super::words::OwnedWord;
-use crate::access::Login;
 use crate::command::rights::permit_named;
+use crate::shared::access::Login;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 use super::Admin;
 use crate::command::Census;
-use crate::pubsub::Topic;
+use crate::shared::pubsub::Topic;
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;

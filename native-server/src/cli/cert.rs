@@ -2,8 +2,8 @@
 //! file, and takes no authority out of a `ca.crt`.
 
 use super::{complain, say};
-use crate::certificates::pem::{cause_of, certificates_in, parsed};
-use crate::certificates::{
+use crate::host::certificates::pem::{cause_of, certificates_in, parsed};
+use crate::host::certificates::{
     CA_FILE, Certificates, NODE_FILE, NODE_KEY_FILE, NODE_NAME, TlsOptions, peer_name, verifier_of,
 };
 use clap::{Args, Subcommand};
@@ -325,7 +325,7 @@ mod tests {
         })
     }
 
-    fn read(folder: &Path) -> Result<Certificates, crate::unusable::Unusable> {
+    fn read(folder: &Path) -> Result<Certificates, crate::host::unusable::Unusable> {
         Certificates::read(&TlsOptions { certs: Some(folder.into()), ..TlsOptions::default() })
     }
 
@@ -360,7 +360,7 @@ mod tests {
                 sent.extend(part);
                 for _ in 0..read_count {
                     let (outcome, has_more) = reader.read(&mut far, &mut room).unwrap();
-                    if let crate::stream::ReadOutcome::Bytes(count) = outcome {
+                    if let crate::host::stream::ReadOutcome::Bytes(count) = outcome {
                         received.extend_from_slice(&room[..count]);
                     }
                     if !has_more {

@@ -1,10 +1,10 @@
 //! Requests to a node's admin port.
 
 use super::{AdminOptions, KeysOptions};
-use crate::access::{DEFAULT, basic_header};
 use crate::admin::percent_encode;
-use crate::certificates::pem::certificates_in;
-use crate::certificates::{CA_FILE, provider};
+use crate::host::certificates::pem::certificates_in;
+use crate::host::certificates::{CA_FILE, provider};
+use crate::shared::access::{DEFAULT, basic_header};
 use serde::Deserialize;
 use std::net::{ToSocketAddrs, UdpSocket};
 use std::path::Path;

@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::node::{AskOptions, ask_operator};
 use crate::admin::ClockReport;
-use crate::clock::utc;
+use crate::host::clock::utc;
 
 /// Confirms the time that the operator was shown.
 pub(super) fn confirm(ask: &AskOptions) -> Result<String, String> {

@@ -7,7 +7,7 @@ mod node;
 use super::client::{Answer, Client};
 use super::status::Status;
 use super::{AdminOptions, DONE, MISTAKE, NOT_DONE, complain};
-use crate::access::DEFAULT;
+use crate::shared::access::DEFAULT;
 use clap::{Args, ValueEnum};
 use kvorum_core::node::Code;
 use node::{Node, PORT_STEP};

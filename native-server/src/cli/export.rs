@@ -7,7 +7,7 @@ use super::client::{Answer, Client, patiently};
 use super::status::Status;
 use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, complain};
 use crate::admin::{Entry, Page, Part, described, read_entries};
-use crate::backup::PacedFile;
+use crate::api::backup::PacedFile;
 use bytes::Bytes;
 use clap::Args;
 use commands::{Collection, PENDING_COUNT_MAX, PendingIds};

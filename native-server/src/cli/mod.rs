@@ -33,10 +33,10 @@ mod sim;
 #[cfg(test)]
 mod manual;
 
-use crate::access::{DEFAULT, read_password, warning_about};
 use crate::server::{
     CheckOptions, Failure, RecoverOptions, ReshardOptions, ServerOptions, check, recover, reshard, serve,
 };
+use crate::shared::access::{DEFAULT, read_password, warning_about};
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use client::Authority;
 use settings::Settings;
@@ -291,7 +291,7 @@ fn complain(message: impl Display) {
 }
 
 fn server(options: &ServerOptions) -> u8 {
-    let log = crate::log::start(options.log, options.log_format);
+    let log = crate::host::log::start(options.log, options.log_format);
     // A thread that panics leaves a machine in an unknown state: the process ends before it answers from it, and comes
     // back from its log.
     std::panic::set_hook(Box::new(move |panic| {

@@ -6,7 +6,7 @@ use super::follow::Witnesses;
 use super::loading::{Loader, Target, has_keys};
 use super::status::Status;
 use super::{AdminOptions, KeysOptions, NOT_DONE, PARTLY, tell};
-use crate::backup::{Backup, Contents, local_folder};
+use crate::api::backup::{Backup, Contents, local_folder};
 use crate::server::{Failure, restore, shard_count};
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
@@ -207,7 +207,8 @@ fn add_users(backup: &Backup, admin: &AdminOptions) -> Result<String, String> {
     if backup.topology.users.is_empty() {
         return Ok(String::new());
     }
-    let (client, users) = (Client::new(admin), crate::access::Users::without_secret(&backup.topology.users)?);
+    let (client, users) =
+        (Client::new(admin), crate::shared::access::Users::without_secret(&backup.topology.users)?);
     let kept: Vec<String> = patiently(|| client.post("/users", &users))
         .and_then(Answer::read)
         .map_err(|why| format!("the users were not restored: {why}"))?;

@@ -3,8 +3,8 @@
 //! What the environment and the file say is put behind the flags, as if it had been typed there. So one parser checks all of
 //! it, and every flag is a setting without being named here.
 
+use crate::host::unusable::Unusable;
 use crate::server::{Given, Origin};
-use crate::unusable::Unusable;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};

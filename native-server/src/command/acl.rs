@@ -8,8 +8,8 @@ use super::plan::Plan;
 use super::rights;
 use super::session::Session;
 use super::table::{Spec, find};
-use crate::access::{Change, DEFAULT, Denial, Rule, Secret, User, as_word, random};
-use crate::resp::{Args, Replies};
+use crate::host::resp::{Args, Replies};
+use crate::shared::access::{Change, DEFAULT, Denial, Rule, Secret, User, as_word, random};
 use kvorum_core::base::to_hex;
 use std::time::UNIX_EPOCH;
 

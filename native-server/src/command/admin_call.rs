@@ -4,8 +4,8 @@
 use super::arguments::CommandError;
 use super::census::Census;
 use super::client::ListedClient;
-use crate::access::{Actor, Change, Credentials, Login, LoginError};
-use crate::resp::{OwnedArgs, Protocol};
+use crate::host::resp::{OwnedArgs, Protocol};
+use crate::shared::access::{Actor, Change, Credentials, Login, LoginError};
 use bytes::Bytes;
 use kvorum_core::value::EventClasses;
 use std::collections::BTreeMap;

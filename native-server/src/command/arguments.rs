@@ -5,7 +5,7 @@ pub use kvorum_core::command::{
 };
 
 use super::table::Spec;
-use crate::resp::Args;
+use crate::host::resp::Args;
 use kvorum_core::value::Call;
 use std::sync::Arc;
 

@@ -2,8 +2,8 @@
 
 use super::arguments::{CommandError, arity_of, unknown_subcommand};
 use super::table::Spec;
-use crate::pubsub::{Channels, Topic};
-use crate::resp::Args;
+use crate::host::resp::Args;
+use crate::shared::pubsub::{Channels, Topic};
 use bytes::Bytes;
 use kvorum_core::command::matching::{Matching, TOO_COSTLY};
 use kvorum_core::value::{Item, Response};

@@ -1,9 +1,9 @@
 //! What other connections can see of a client, with `CLIENT LIST`, and do to it.
 
 use super::table::Row;
-use crate::access::Actor;
-use crate::pubsub::Address;
-use crate::resp::Protocol;
+use crate::host::resp::Protocol;
+use crate::shared::access::Actor;
+use crate::shared::pubsub::Address;
 use kvorum_core::base::{KeyspaceId, MemberId, Micros};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;

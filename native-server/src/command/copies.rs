@@ -4,7 +4,7 @@
 
 use super::arguments::{CommandError, err, integer, is};
 use super::table::Verb;
-use crate::resp::{Args, Replies};
+use crate::host::resp::{Args, Replies};
 use kvorum_core::base::{Epoch, KeyspaceId};
 use kvorum_core::ring::{Durability, Mode, Topology};
 

@@ -4,7 +4,7 @@
 //! Cluster clients use this to find the node for a command. Commands that Kvorum refuses are described too, because
 //! otherwise such a client could not send them, and its user would never see the refusal.
 
-use crate::resp::Args;
+use crate::host::resp::Args;
 use kvorum_core::value::{Begin, Definition, End, KeySpec};
 use std::sync::OnceLock;
 
@@ -200,7 +200,7 @@ impl Description {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resp::{Limits, Parser, Step};
+    use crate::host::resp::{Limits, Parser, Step};
 
     #[test]
     fn every_command_of_the_core_is_described_as_what_it_does() {

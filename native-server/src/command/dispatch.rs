@@ -7,7 +7,7 @@ use super::plan::Plan;
 use super::session::Session;
 use super::table::{CommandId, Verb, find};
 use super::{local, login, route, sentinel, tracking, transaction};
-use crate::resp::{Args, OwnedArgs, Replies};
+use crate::host::resp::{Args, OwnedArgs, Replies};
 use bytes::Bytes;
 use kvorum_core::base::Micros;
 use kvorum_core::command::{Answer, encode_response, is};

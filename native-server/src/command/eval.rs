@@ -7,7 +7,7 @@ use super::scope::scope_of;
 use super::script::{COMPILED_BYTES_IN_PLACE, Invocation, LocalRun, Script, Scripts, check, compilation_of};
 use super::session::Session;
 use super::table::{Spec, Verb};
-use crate::resp::{Args, Replies};
+use crate::host::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::command::{LocalScript, OneStep, Scope, Task};
 use kvorum_core::value::Command;

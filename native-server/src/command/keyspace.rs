@@ -5,7 +5,7 @@ use super::node::NodeFacts;
 use super::plan::Plan;
 use super::session::Session;
 use super::table::{Spec, Verb};
-use crate::resp::Args;
+use crate::host::resp::Args;
 use kvorum_core::command::{AllKeys, route_all_keys};
 
 /// Plans one of them, or `CLUSTER COUNTKEYSINSLOT`.

@@ -20,7 +20,7 @@ use super::node::NodeFacts;
 use super::session::Session;
 use super::table::{Spec, Verb};
 use super::time;
-use crate::resp::{Args, Protocol, Replies};
+use crate::host::resp::{Args, Protocol, Replies};
 use kvorum_core::command::select;
 
 /// Whether a connection goes on after an answer.

@@ -6,8 +6,8 @@ use super::local::{REDIS_VERSION, client_name};
 use super::node::NodeFacts;
 use super::plan::Plan;
 use super::session::Session;
-use crate::access::{Credentials, DEFAULT, Login, LoginError, Port};
-use crate::resp::{Args, Protocol, Replies};
+use crate::host::resp::{Args, Protocol, Replies};
+use crate::shared::access::{Credentials, DEFAULT, Login, LoginError, Port};
 
 /// `AUTH`.
 pub fn auth(

@@ -2,8 +2,8 @@
 
 use super::arguments::{CommandError, err};
 use super::table::{Spec, Verb};
-use crate::pubsub::{Delivery, NAME_BYTES_MAX, Publication, Topic};
-use crate::resp::{Args, Replies};
+use crate::host::resp::{Args, Replies};
+use crate::shared::pubsub::{Delivery, NAME_BYTES_MAX, Publication, Topic};
 use bytes::Bytes;
 
 /// The topic of the names that a command subscribes or publishes to, and those names.
@@ -31,7 +31,7 @@ pub fn check_name(name: &[u8]) -> Result<(), CommandError> {
 /// The message of a `PUBLISH` or an `SPUBLISH`.
 pub fn publication_of(spec: &Spec, args: Args<'_>) -> Result<Publication, CommandError> {
     check_name(args.get(1))?;
-    if args.get(2).len() > crate::resp::Limits::default().bulk_bytes_max as usize {
+    if args.get(2).len() > crate::host::resp::Limits::default().bulk_bytes_max as usize {
         return Err(err("not done: a message has at most 16 MiB"));
     }
     let [channel, payload] = [1, 2].map(|at| Bytes::copy_from_slice(args.get(at)));

@@ -6,8 +6,8 @@
 use super::arguments::is;
 use super::client::ClientInfo;
 use super::table::{Spec, Verb};
-use crate::pubsub::{Address, Channels, Publication, Subscriptions, Topic};
-use crate::resp::Args;
+use crate::host::resp::Args;
+use crate::shared::pubsub::{Address, Channels, Publication, Subscriptions, Topic};
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, Micros};
 use std::fmt::Write;

@@ -8,8 +8,8 @@ use super::messages::names_in;
 use super::node::NodeFacts;
 use super::session::Session;
 use super::table::{CommandId, Spec, Verb};
-use crate::access::{Denied, KeyUse, User};
-use crate::resp::Args;
+use crate::host::resp::Args;
+use crate::shared::access::{Denied, KeyUse, User};
 use kvorum_core::command::Multi;
 
 /// In the words of Redis, by which clients know it.

@@ -10,7 +10,7 @@ use super::scope::caller_of;
 use super::session::Session;
 use super::table::{Spec, Verb};
 use super::{acl, copies, eval, keyspace, local, login, notifications, pubsub, rights, tracking};
-use crate::resp::{Args, Replies};
+use crate::host::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::command::{Answer, route};
 use kvorum_core::data::Op;

@@ -4,7 +4,7 @@
 use super::arguments::{CommandError, arity_of, err, integer, unknown_subcommand};
 use super::client::ClientInfo;
 use super::table::{CommandId, Spec, Verb};
-use crate::resp::{Args, Replies};
+use crate::host::resp::{Args, Replies};
 use kvorum_core::base::Micros;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -8,7 +8,7 @@ use super::script::name_of;
 use super::session::Session;
 use super::table::{Spec, Verb, find};
 use super::{eval, notifications, pubsub, route};
-use crate::resp::{Args, OwnedArgs, Replies};
+use crate::host::resp::{Args, OwnedArgs, Replies};
 use kvorum_core::command::{Queued, Route, not_in_transaction};
 
 /// Whether a command is carried out at once also behind a `MULTI`.

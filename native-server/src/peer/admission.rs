@@ -2,12 +2,12 @@
 //!
 //! The rule is in force on a member that has `--password-file`. It has two halves:
 //!
-//! - A [`Gate`] holds a stranger's messages back from the control plane until it has [proved](crate::access::Challenge) a password.
+//! - A [`Gate`] holds a stranger's messages back from the control plane until it has [proved](crate::shared::access::Challenge) a password.
 //! - [`censor`] keeps the topology from whoever is no member, because it holds the users' hashes and the members' secret.
 
 use super::greeting::Greeting;
 use super::note::Note;
-use crate::access::{Challenge, Proof, Verdict};
+use crate::shared::access::{Challenge, Proof, Verdict};
 use kvorum_core::base::{Reader, Writer};
 use kvorum_core::message::{ControlMessage, Hello, JoinRequest, Word};
 use kvorum_core::ring::{ClusterView, Topology};
@@ -184,8 +184,8 @@ pub fn censor(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::access::Access;
     use crate::peer::greeting::tests::{greeting, view};
+    use crate::shared::access::Access;
     use kvorum_core::base::{Epoch, MemberId};
     use kvorum_core::message::{Header, Protocols};
     use std::sync::Arc;

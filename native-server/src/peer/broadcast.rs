@@ -7,7 +7,7 @@
 //! assumes one when a member has left. Only a member that stops in order has its messages confirmed first, and then spares those who
 //! have answered.
 
-use crate::pubsub::Publication;
+use crate::shared::pubsub::Publication;
 use kvorum_core::base::Micros;
 use std::time::{Duration, Instant};
 

@@ -4,8 +4,8 @@
 
 use super::note::{Location, Note};
 use super::{AddressBook, Reach};
-use crate::access::Access;
-use crate::certificates::Certificates;
+use crate::host::certificates::Certificates;
+use crate::shared::access::Access;
 use kvorum_core::base::{DecodeError, MemberId};
 use kvorum_core::message::{Hello, Protocols};
 use kvorum_core::ring::{ClusterView, Member};

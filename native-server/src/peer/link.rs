@@ -11,9 +11,9 @@ use super::greeting::{Greeting, Sender, is_outdated, pass_over};
 use super::note::{Location, Note};
 use super::reach::{Counted, Direction};
 use super::route::Route;
-use crate::access::Challenge;
-use crate::keepalive::{give_up_soon, keep_alive};
-use crate::stream::{ReadOutcome, Standing, Stream};
+use crate::host::keepalive::{give_up_soon, keep_alive};
+use crate::host::stream::{ReadOutcome, Standing, Stream};
+use crate::shared::access::Challenge;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Greeted;
 use kvorum_core::message::{

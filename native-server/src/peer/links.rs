@@ -4,7 +4,7 @@
 use super::link::{Change, Link, Purpose};
 use super::note::Note;
 use super::{Broadcast, Greeting, Reach};
-use crate::member_states::others;
+use crate::shared::member_states::others;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Greeted;
 use kvorum_core::message::{ControlMessage, PeerMessage};

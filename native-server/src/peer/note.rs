@@ -4,9 +4,9 @@
 //! A note is the payload of a frame, as a message is, and its first byte tells them apart. Notes travel in both directions.
 
 use super::Broadcast;
-use crate::access::{Challenge, Proof};
-use crate::member_states::{SentinelPort, StateUpdate};
-use crate::pubsub::{Count, Counts, Publication, Topic};
+use crate::shared::access::{Challenge, Proof};
+use crate::shared::member_states::{SentinelPort, StateUpdate};
+use crate::shared::pubsub::{Count, Counts, Publication, Topic};
 use bytes::Bytes;
 use kvorum_core::base::{DecodeError, KeyspaceId, Reader, Writer};
 use kvorum_core::data::KeyCount;

@@ -1,8 +1,8 @@
 //! Hands what a shard's change feed tells to the subscribers and the tracking clients of this node.
 
 use super::context::Context;
-use crate::feed::event_classes;
-use crate::pubsub::{Address, Publication};
+use crate::shared::feed::event_classes;
+use crate::shared::pubsub::{Address, Publication};
 use bytes::Bytes;
 use kvorum_core::data::Feed;
 use kvorum_core::value::Change;

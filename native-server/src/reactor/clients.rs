@@ -27,15 +27,15 @@ use super::ids::{CONNECTION_COUNT_MAX, Source, Waiter};
 use super::mailbox::{Caller, Mail};
 use super::pause::PausedSince;
 use super::shared::bump;
-use crate::budget::Account;
 use crate::command::{
     AdminCallDone, ClientInfo, Interruption, Sampler, Session, SlowCommand, Task, is_unacknowledged,
     reply_bytes,
 };
-use crate::keepalive::keep_alive;
-use crate::pubsub::Address;
-use crate::stream::{Stream, canonical};
-use crate::tracking::Invalidation;
+use crate::host::keepalive::keep_alive;
+use crate::host::stream::{Stream, canonical};
+use crate::shared::budget::Account;
+use crate::shared::pubsub::Address;
+use crate::shared::tracking::Invalidation;
 use dispatch::{Dispatcher, Mode};
 use kvorum_core::base::{Micros, Now};
 use kvorum_core::data::{Presence, Refusal, Reply};

@@ -1,7 +1,7 @@
 //! A client connection: its socket, what it has sent, its `pipeline` of commands and answers, and the memory that it holds.
 //!
 //! Two states say what it may do: [`Phase`], how far it is from its close, and [`Blocked`], what its next command waits
-//! for. A connection changes nothing outside itself but the [budget](crate::budget).
+//! for. A connection changes nothing outside itself but the [budget](crate::shared::budget).
 //!
 //! A command is read only as far as there is room for it. The size of an answer is not known before a shard has replied. So
 //! the reply to a read is dropped if there is no room for it, and the read is repeated later. The reply to a write cannot be
@@ -22,10 +22,10 @@ use super::pause::PausedSince;
 use super::read_turns::ReadSize;
 use super::stats::{Family, Stats};
 use super::transit::is_repeatable;
-use crate::budget::{Account, SHARE_BYTES, Urgency};
 use crate::command::{Answer, Moment, Plan, Row, Session, Summary, Task};
-use crate::resp::{Parser, Replies};
-use crate::stream::{ReadOutcome, Standing, Stream, has_hung_up, unacknowledged_bytes};
+use crate::host::resp::{Parser, Replies};
+use crate::host::stream::{ReadOutcome, Standing, Stream, has_hung_up, unacknowledged_bytes};
+use crate::shared::budget::{Account, SHARE_BYTES, Urgency};
 use allowance::{Allowance, Side};
 use input::Input;
 use intake::{ARGUMENT_BYTES, Intake};

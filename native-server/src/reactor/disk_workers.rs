@@ -4,7 +4,7 @@
 use super::ShardMail;
 use super::scheduling::wake_without_interrupting;
 use super::shared::Shared;
-use crate::disk::Disk;
+use crate::host::disk::Disk;
 use kvorum_core::data::{Input, KeptWrite, WorkDone};
 use kvorum_core::lsm::{BlockCache, Job, JobKind, LogSync, LogWrite};
 use std::collections::VecDeque;

@@ -5,7 +5,7 @@
 use super::context::Context;
 use super::ids::{Port, Source};
 use super::mailbox::Mail;
-use crate::stream::Stream;
+use crate::host::stream::Stream;
 use kvorum_core::base::Micros;
 use mio::net::TcpListener;
 use mio::{Interest, Registry};

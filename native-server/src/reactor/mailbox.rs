@@ -3,10 +3,10 @@
 use super::pause::PausedSince;
 use super::transit::LargeReply;
 use super::unanswered::NOT_BEGUN;
-use crate::access::Login;
 use crate::command::{AdminCall, AdminCallDone, Interruption};
-use crate::pubsub::Address;
-use crate::stream::Stream;
+use crate::host::stream::Stream;
+use crate::shared::access::Login;
+use crate::shared::pubsub::Address;
 use kvorum_core::base::{KeyspaceId, Now};
 use kvorum_core::data::{Op, Reply, RequestId};
 use mio::Waker;
@@ -85,7 +85,7 @@ pub enum Mail {
     /// The inbox of this subscriber has messages, or it has to be disconnected.
     Messages(Address),
     /// Another client redirects these to this one.
-    Invalidations(Address, Vec<crate::tracking::Invalidation>),
+    Invalidations(Address, Vec<crate::shared::tracking::Invalidation>),
     /// The admin call of a client has ended.
     AdminCallDone(Caller, AdminCallDone),
     /// Requests of the admin port.

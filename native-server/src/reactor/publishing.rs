@@ -4,7 +4,7 @@
 
 use super::shared::Shared;
 use crate::peer::Broadcast;
-use crate::pubsub::Publication;
+use crate::shared::pubsub::Publication;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -5,7 +5,7 @@
 //! reply of a client is expected to be like other first replies of late, and large if there were none: a burst of new clients
 //! begins with a few reads, and more are let through as those turn out small.
 
-use crate::budget::SHARE_BYTES;
+use crate::shared::budget::SHARE_BYTES;
 use kvorum_core::base::Micros;
 use kvorum_core::data::{Reply, RequestId};
 use kvorum_core::value::Response;

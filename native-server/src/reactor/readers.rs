@@ -7,7 +7,7 @@
 use super::ShardMail;
 use super::scheduling::wake_without_interrupting;
 use super::shared::Shared;
-use crate::disk::{Reach, TableView, Tables};
+use crate::host::disk::{Reach, TableView, Tables};
 use kvorum_core::data::{Input, Priority, TableWork, WorkDone};
 use kvorum_core::lsm::{BlockCache, CacheShards, Scan, TableRead};
 use std::cell::Cell;

@@ -13,8 +13,8 @@ use super::shared_shard::{ShardDriver, ShardMail, SharedShard};
 use super::transit::COUNTED_BYTES;
 use super::workers::{Job, Workers};
 use crate::command::reply_bytes;
-use crate::feed::event_classes;
-use crate::pubsub::Address;
+use crate::shared::feed::event_classes;
+use crate::shared::pubsub::Address;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::data::{
     Input, Output, Priority, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input,

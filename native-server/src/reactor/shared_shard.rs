@@ -3,7 +3,7 @@
 
 use super::notices::ShardNotices;
 use super::{DiskWorkers, Readers, ShardTables};
-use crate::disk::Disk;
+use crate::host::disk::Disk;
 use kvorum_core::base::Micros;
 use kvorum_core::data::{Counters, Input, Shard};
 use kvorum_core::lsm::Error as EngineError;

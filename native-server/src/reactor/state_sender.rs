@@ -1,15 +1,15 @@
 //! Tells the other members this node's state: all of it on each new connection, and then each change. They keep it in
-//! their [`crate::member_states`].
+//! their [`crate::shared::member_states`].
 //!
 //! Only thread 0 sends it, so updates arrive in order. An unchanged state costs no message.
 
 use super::context::Context;
 use crate::command::{NodeFacts, Scripts};
-use crate::member_states::{
+use crate::peer::{Link, Links, state_frame};
+use crate::shared::member_states::{
     KeyCounts, SentinelPort, StateUpdate, aged, holds, is_one_server, is_reachable, others,
 };
-use crate::peer::{Link, Links, state_frame};
-use crate::pubsub::{Changes, Count, Counts};
+use crate::shared::pubsub::{Changes, Count, Counts};
 use bytes::Bytes;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::data::KeyCount;

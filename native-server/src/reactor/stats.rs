@@ -4,7 +4,7 @@
 use super::connection::Timing;
 use super::shared::{Shared, ThreadCounters, bump};
 use crate::command::{CommandStats, Row};
-use crate::resp::Replies;
+use crate::host::resp::Replies;
 use kvorum_core::base::Micros;
 use kvorum_core::data::Op;
 use std::collections::{BTreeMap, VecDeque};

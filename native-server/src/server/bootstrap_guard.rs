@@ -5,9 +5,9 @@
 //! the others try to connect about once a second. A new cluster in its place would tell clients that no key exists.
 //! So the node listens for them. With `--bootstrap-with` it first asks each of its peers, which depends on no timing.
 
-use crate::certificates::Certificates;
 use crate::command::NodeSettings;
-use crate::stream::{ReadOutcome, Stream};
+use crate::host::certificates::Certificates;
+use crate::host::stream::{ReadOutcome, Stream};
 use kvorum_core::control::FirstStart;
 use kvorum_core::message::{Frame, Hello, Protocols, split_frame};
 use std::io;

@@ -2,7 +2,7 @@
 
 use super::data_dir::{DataDir, cannot_open};
 use super::run::{Failure, random};
-use crate::disk::Disk;
+use crate::host::disk::Disk;
 use clap::Args;
 use kvorum_core::data::Inspected;
 use kvorum_core::data::JournalId;

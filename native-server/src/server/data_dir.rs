@@ -1,7 +1,7 @@
 //! The data folder of a node: its lock, its format, its number of shards, and whether all of it is there. A folder of a
 //! later format is refused and left as it is.
 
-use crate::disk::{self, Disk};
+use crate::host::disk::{self, Disk};
 use kvorum_core::base::{Format, ShardIndex, TooNew};
 use kvorum_core::lsm::{Db, Error as EngineError};
 use kvorum_core::storage::{FileKind, Storage, StorageError};

@@ -2,8 +2,8 @@
 //! answered by the data threads from the beginning.
 
 use crate::admin::answer_early;
+use crate::host::stream::Stream;
 use crate::reactor::Shared;
-use crate::stream::Stream;
 use std::net::TcpListener;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;

@@ -3,7 +3,7 @@
 //! None of them stops a start: a node is restarted with the flags that it was first given, and all nodes may share one file.
 
 use super::options::{Addresses, ServerOptions};
-use crate::access::{Access, DEFAULT};
+use crate::shared::access::{Access, DEFAULT};
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::node::mode_of;
 use kvorum_core::ring::{ClusterView, Durability, Mode};

@@ -3,10 +3,10 @@
 
 use super::advertise::{self, Advertise};
 use super::given::Given;
-use crate::access::Access;
-use crate::certificates::{Certificates, TlsOptions};
-use crate::tuning::Tunables;
-use crate::unusable::Unusable;
+use crate::host::certificates::{Certificates, TlsOptions};
+use crate::host::tuning::Tunables;
+use crate::host::unusable::Unusable;
+use crate::shared::access::Access;
 use clap::{Args, ValueEnum};
 use kvorum_core::base::ShardIndex;
 use kvorum_core::control::{Birth, KEYSPACE_COUNT_MAX, Start};
@@ -154,7 +154,7 @@ pub struct ServerOptions {
     pub log: tracing::Level,
     /// Format of the log
     #[arg(long, default_value = "text", value_name = "FORMAT")]
-    pub log_format: crate::log::Format,
+    pub log_format: crate::host::log::Format,
     /// Has no effect: released versions took it
     #[arg(long, hide = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=i64::from(Protocols::ALL.newest)))]
     pub peer_protocol: Option<u16>,

@@ -3,9 +3,9 @@
 
 use super::data_dir::{DataDir, cannot_open};
 use super::run::{Failure, KEY_BYTES_MAX, VALUE_BYTES_MAX, random};
-use crate::clock::Clock;
 use crate::command::local::new_lineage;
-use crate::disk::Disk;
+use crate::host::clock::Clock;
+use crate::host::disk::Disk;
 use clap::Args;
 use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Control, Founding};

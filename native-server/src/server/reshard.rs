@@ -10,8 +10,8 @@
 use super::data_dir::{DataDir, cannot_open, write_safely};
 use super::run::{Failure, random};
 use super::shard_count;
-use crate::backup::{io_failure, sync_folder};
-use crate::disk::{self, Disk};
+use crate::api::backup::{io_failure, sync_folder};
+use crate::host::disk::{self, Disk};
 use bytes::Bytes;
 use clap::Args;
 use indicatif::HumanBytes;

@@ -6,10 +6,10 @@
 use super::data_dir::{DataDir, RESTORING};
 use super::run::{Failure, random};
 use super::{memory, shard_count};
-use crate::access::Users;
-use crate::backup::{Backup, Entry, Manifest, claim_folder, io_failure, sync_folder};
+use crate::api::backup::{Backup, Entry, Manifest, claim_folder, io_failure, sync_folder};
 use crate::command::local::new_lineage;
-use crate::disk::Disk;
+use crate::host::disk::Disk;
+use crate::shared::access::Users;
 use kvorum_core::base::ShardIndex;
 use kvorum_core::control::Control;
 use kvorum_core::data::Loader;

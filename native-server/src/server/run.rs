@@ -8,23 +8,23 @@ use super::files::{self, FileShares};
 use super::memory;
 use super::options::{Addresses, ModeFlag};
 use super::{DataDir, ServerOptions, advertise, early_http, ignored, stop_mark};
-use crate::access::Access;
 use crate::admin::{self, Hub};
-use crate::budget::Budget;
-use crate::certificates::Certificates;
-use crate::clock::Clock;
 use crate::command::local::new_lineage;
 use crate::command::{NodeSettings, Sentinel};
-use crate::disk::{Disk, Quota, space_of};
-use crate::member_states::MemberStates;
-use crate::pubsub::Channels;
+use crate::host::certificates::Certificates;
+use crate::host::clock::Clock;
+use crate::host::disk::{Disk, Quota, space_of};
+use crate::host::reloads::{self, Part};
+use crate::host::tuning::Tuning;
+use crate::host::unusable::Unusable;
 use crate::reactor::{
     ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, READING, Readers,
     ShardDriver, ShardMail, ShardTables, Shared, SharedShard, Stage, Stopped, WAKER,
 };
-use crate::reloads::{self, Part};
-use crate::tuning::Tuning;
-use crate::unusable::Unusable;
+use crate::shared::access::Access;
+use crate::shared::budget::Budget;
+use crate::shared::member_states::MemberStates;
+use crate::shared::pubsub::Channels;
 use kvorum_core::base::{Kept, Micros, Sabotage, ShardIndex};
 use kvorum_core::control::{Config as ControlConfig, Control, Start};
 use kvorum_core::data::{CatchUpLimits, Config as ShardConfig, Input as ShardInput, Shard, peek_kept};
@@ -700,7 +700,7 @@ fn watch_signals(
             }
             let Some(shared) = running.get() else {
                 tracing::info!("signal {signal}: leaving before the start is done");
-                crate::log::stderr().flush();
+                crate::host::log::stderr().flush();
                 std::process::exit(0);
             };
             if first.is_some_and(|(first, at)| first == signal && at.elapsed() < REPEAT_TIME) {

@@ -13,9 +13,8 @@
 use super::journal::{JournalReader, Unusable};
 use super::meter::Meter;
 use super::overlay::Overlay;
-use crate::backup::Entry;
-use crate::backup::wire::JournalQuery;
-use crate::backup::wire::{Cursor, Page, PageQuery, Survey};
+use crate::api::backup::Entry;
+use crate::api::backup::wire::{Cursor, JournalQuery, Page, PageQuery, Survey};
 use kvorum_core::base::{KeyspaceId, MemberId, PartitionId, ShardIndex, Writer, to_hex};
 use kvorum_core::data::{BackupCopies, BackupKey, JournalBackup, JournalId};
 use kvorum_core::message::{JournalPage, StepId};

@@ -2,7 +2,7 @@
 //! Both move to temporary files when they grow, so neither the size of a journal nor the load on it decides the memory that is needed.
 
 use super::spool::Spool;
-use crate::backup::keys::{Entry, KeysWriter, Seal, read_block};
+use crate::api::backup::keys::{Entry, KeysWriter, Seal, read_block};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::value::Span;

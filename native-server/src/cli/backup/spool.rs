@@ -1,7 +1,7 @@
 //! Bytes that are written once and then read once. The first stay in memory, and the rest go to temporary files
 //! without names. Each file is freed as soon as it is read, so their disk can take what is made of them.
 
-use crate::backup::PacedFile;
+use crate::api::backup::PacedFile;
 use std::collections::VecDeque;
 use std::io::{self, Read, Seek, Write};
 use std::path::Path;

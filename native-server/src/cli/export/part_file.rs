@@ -1,6 +1,6 @@
 //! The file that an export writes. Its name ends in `.part` until it is complete.
 
-use crate::backup::sync_folder;
+use crate::api::backup::sync_folder;
 use std::fs::{File, OpenOptions, Permissions, TryLockError, remove_file, rename};
 use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};

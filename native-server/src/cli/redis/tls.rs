@@ -2,8 +2,8 @@
 //! way takes those that only OpenSSL accepts: of an authority, of X.509 version 1, or without alternative names.
 
 use super::RedisOptions;
-use crate::certificates::pem::{self, certificates_in, key_in, parsed, roots_of};
-use crate::certificates::provider;
+use crate::host::certificates::pem::{self, certificates_in, key_in, parsed, roots_of};
+use crate::host::certificates::provider;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};

@@ -6,7 +6,7 @@ use crate::command::client::{ClientInfo, ListedClient};
 use crate::command::node::NodeFacts;
 use crate::command::session::{ReplyMode, Session};
 use crate::command::table::Spec;
-use crate::resp::{Args, Replies};
+use crate::host::resp::{Args, Replies};
 use kvorum_core::command::Interruption;
 use std::sync::Arc;
 

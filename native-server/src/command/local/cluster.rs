@@ -6,7 +6,7 @@ use crate::command::arguments::{CommandError, arity_of, err, unknown_subcommand}
 use crate::command::node::NodeFacts;
 use crate::command::session::Session;
 use crate::command::table::Spec;
-use crate::resp::{Args, Replies};
+use crate::host::resp::{Args, Replies};
 use kvorum_core::base::MemberId;
 use kvorum_core::ring::{Liveness, Member, PartitionState, SLOT_COUNT, View, slot_of};
 use std::fmt::Write;
@@ -84,7 +84,7 @@ fn alone_at(view: &View, address: SocketAddr) -> View {
     let mut view = view.clone();
     let topology = Arc::make_mut(&mut view.topology);
     topology.members.retain(|member| member.id == view.me);
-    let listen = crate::stream::canonical(address).to_string();
+    let listen = crate::host::stream::canonical(address).to_string();
     topology.members.iter_mut().for_each(|member| member.listen.clone_from(&listen));
     topology.partitions.iter_mut().for_each(|partition| partition.owners = [view.me].into_iter().collect());
     view

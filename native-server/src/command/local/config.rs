@@ -4,9 +4,9 @@ use crate::command::arguments::{CommandError, arity_of, err, is, no_member, unkn
 use crate::command::node::NodeFacts;
 use crate::command::session::Session;
 use crate::command::table::Spec;
-use crate::feed::event_classes;
-use crate::resp::{Args, Replies};
-use crate::tuning::{ENCODING_COUNT, Tunables};
+use crate::host::resp::{Args, Replies};
+use crate::host::tuning::{ENCODING_COUNT, Tunables};
+use crate::shared::feed::event_classes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::command::matching::Matching;
 use kvorum_core::ring::{EvictionPolicy, Keyspace};
@@ -75,14 +75,14 @@ fn settings(keyspace: KeyspaceId, node: &dyn NodeFacts) -> Vec<(&'static str, St
         ("maxmemory-policy", policy.into()),
         ("notify-keyspace-events", event_classes(view).text()),
         ("port", port),
-        ("proto-max-bulk-len", crate::resp::Limits::default().bulk_bytes_max.to_string()),
+        ("proto-max-bulk-len", crate::host::resp::Limits::default().bulk_bytes_max.to_string()),
         ("request-time", tuned.request_time_ms.to_string()),
         ("requirepass", if settings.access.is_open() { "" } else { "(hidden)" }.into()),
         ("save", String::new()),
         ("slowlog-log-slower-than", tuned.slow_us.to_string()),
         ("slowlog-max-len", tuned.slow_count_max.to_string()),
         ("step-max", settings.step_bytes_max.to_string()),
-        ("tcp-keepalive", crate::keepalive::KEEPALIVE_SECONDS.to_string()),
+        ("tcp-keepalive", crate::host::keepalive::KEEPALIVE_SECONDS.to_string()),
         ("timeout", "0".into()),
         ("transaction-time", tuned.transaction_time_ms.to_string()),
     ];

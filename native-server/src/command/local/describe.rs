@@ -6,7 +6,7 @@ use crate::command::description::{
     Description, commands, description_in, description_of, subcommands_of, words,
 };
 use crate::command::table::Spec;
-use crate::resp::{Args, Replies};
+use crate::host::resp::{Args, Replies};
 use kvorum_core::command::matching::Matching;
 use kvorum_core::value::{Begin, End, KeySpec};
 

@@ -3,7 +3,7 @@
 use super::limits::count_work;
 use super::stack::{Frame, Result, Table, Value as LuaValue};
 use super::value::Value;
-use crate::resp::{Protocol, double_text};
+use crate::host::resp::{Protocol, double_text};
 use kvorum_core::command::in_protocol;
 use kvorum_core::value::{Item, Response};
 use std::borrow::Cow;

@@ -3,11 +3,11 @@
 
 use super::Lua;
 use super::limits::CpuMeter;
-use crate::access::User;
 use crate::command::local::ServerInfo;
 use crate::command::node::NodeFacts;
 use crate::command::session::Session;
-use crate::pubsub::Channels;
+use crate::shared::access::User;
+use crate::shared::pubsub::Channels;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, Micros};
 use kvorum_core::command::{LocalJob, LocalScript, Moment, Next};

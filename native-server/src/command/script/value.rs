@@ -1,6 +1,6 @@
 //! What a script answers to its client.
 
-use crate::resp::{Protocol, Replies};
+use crate::host::resp::{Protocol, Replies};
 
 /// A value of the Redis protocol.
 #[derive(Debug, Clone, PartialEq)]

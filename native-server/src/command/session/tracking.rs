@@ -1,7 +1,7 @@
 //! What a connection has asked for with `CLIENT TRACKING`.
 
-use crate::pubsub::Address;
-use crate::tracking::{Invalidation, Tracker};
+use crate::shared::pubsub::Address;
+use crate::shared::tracking::{Invalidation, Tracker};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 

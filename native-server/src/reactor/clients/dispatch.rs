@@ -8,6 +8,7 @@ use crate::command::{
     AdminCall, Answer, CommandId, Plan, Session, Task, Verb, find, is_wait, plan, plan_plain, scope_of,
     with_room,
 };
+use crate::host::resp::{Args, Limits, Replies, Step};
 use crate::reactor::connection::{
     Blocked, Connection, Deferred, Effect, Pending, Queued, Timing, take_silence,
 };
@@ -18,7 +19,6 @@ use crate::reactor::read_turns::Reader;
 use crate::reactor::shared::bump;
 use crate::reactor::stats::{Family, Stats};
 use crate::reactor::work_list::WorkList;
-use crate::resp::{Args, Limits, Replies, Step};
 use kvorum_core::base::{Micros, hash_key};
 use kvorum_core::command::{Scope, Work, is};
 use kvorum_core::data::Op;

@@ -3,9 +3,9 @@
 
 use super::dispatch::Dispatcher;
 use super::{Connections, find};
-use crate::pubsub::Address;
 use crate::reactor::connection::Connection;
 use crate::reactor::context::Context;
+use crate::shared::pubsub::Address;
 use kvorum_core::base::Micros;
 use std::collections::VecDeque;
 

@@ -3,13 +3,13 @@
 //! An invalidation has taken its key out of the table. If it passed the answer of a read, the client would cache that answer for ever.
 //! So it waits for the answers of all commands that were planned before it.
 
-use crate::access::KeyUse;
-use crate::pubsub::Loss;
+use crate::host::resp::Protocol;
 use crate::reactor::connection::{Blocked, Connection, Deferred};
 use crate::reactor::context::Context;
 use crate::reactor::mailbox::Mail;
-use crate::resp::Protocol;
-use crate::tracking::{Invalidation, UNSENT_BYTES_MAX};
+use crate::shared::access::KeyUse;
+use crate::shared::pubsub::Loss;
+use crate::shared::tracking::{Invalidation, UNSENT_BYTES_MAX};
 
 /// Sends those that are due, or disconnects a client that may have missed one. The caller has the connection flushed.
 #[cold]

@@ -2,9 +2,9 @@
 
 use super::dispatch::Dispatcher;
 use crate::command::encode_delivery;
-use crate::pubsub::Loss;
 use crate::reactor::connection::Connection;
 use crate::reactor::context::Context;
+use crate::shared::pubsub::Loss;
 
 impl Dispatcher {
     /// Also disconnects a subscriber that may have missed a message.

@@ -9,9 +9,9 @@
 
 use super::dispatch::Dispatcher;
 use super::{Connections, find};
-use crate::budget::{Budget, STALL_TIME, STALL_TIME_OF_SLOW};
 use crate::reactor::connection::{Connection, READ_AHEAD_BYTES_MAX, StallWatch};
 use crate::reactor::context::Context;
+use crate::shared::budget::{Budget, STALL_TIME, STALL_TIME_OF_SLOW};
 use kvorum_core::base::Micros;
 use std::time::Duration;
 

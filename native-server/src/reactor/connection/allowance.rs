@@ -1,7 +1,7 @@
 //! What one connection may hold: its share for commands and its share for answers, and what it has taken from the
-//! [budget](crate::budget) for each. Small requests only compare numbers that are kept here, and never touch the budget.
+//! [budget](crate::shared::budget) for each. Small requests only compare numbers that are kept here, and never touch the budget.
 
-use crate::budget::{Account, SHARE_BYTES, Urgency};
+use crate::shared::budget::{Account, SHARE_BYTES, Urgency};
 
 /// What memory is held for. Each side has a share of its own, so that a client whose answers wait can still send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

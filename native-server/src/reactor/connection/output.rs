@@ -1,7 +1,7 @@
 //! The send buffer of a client: answers that its socket has not taken yet.
 
-use crate::resp::Encoded;
-use crate::stream::Stream;
+use crate::host::resp::Encoded;
+use crate::host::stream::Stream;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::io;

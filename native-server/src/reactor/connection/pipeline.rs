@@ -6,12 +6,12 @@
 
 use super::output::Output;
 
-use crate::budget::SHARE_BYTES;
 use crate::command::{Answer, Plan, ReplyMode, Row, Session, Summary, refuse};
+use crate::host::resp::{Encoded, Protocol, Replies};
+use crate::host::stream::Stream;
 use crate::reactor::stats::{Family, Stats};
 use crate::reactor::unanswered::{NOT_BEGUN, UNANSWERED_READ, UNANSWERED_WRITE};
-use crate::resp::{Encoded, Protocol, Replies};
-use crate::stream::Stream;
+use crate::shared::budget::SHARE_BYTES;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, Micros};
 use kvorum_core::command::{Lanes, Publication};

@@ -1,7 +1,7 @@
 //! The four rules, against members whose answers change in the middle of a read.
 
 use super::*;
-use crate::backup::tests::{cell, topology};
+use crate::api::backup::tests::{cell, topology};
 use bytes::Bytes;
 use kvorum_core::base::Epoch;
 use kvorum_core::data::BackupRange;

@@ -6,7 +6,7 @@ use crate::command::script::convert::{push_response, text_of};
 use crate::command::script::limits::{count_work, within_memory};
 use crate::command::script::scripts::name_of;
 use crate::command::script::stack::{Error, Frame, Result, Value};
-use crate::resp::{Protocol, double_text};
+use crate::host::resp::{Protocol, double_text};
 use kvorum_core::value::Response;
 use std::cell::Cell;
 

@@ -2,7 +2,7 @@
 
 use super::super::scripts::Scripts;
 use super::*;
-use crate::resp::{Protocol, Replies};
+use crate::host::resp::{Protocol, Replies};
 use kvorum_core::value::Item;
 
 /// Runs a text on the key `k` and the argument `7`. Commands answer with their words.

@@ -1,10 +1,10 @@
 //! A real data thread of a node that has not read its data.
 
-use crate::access::Access;
-use crate::clock::Clock;
 use crate::command::{AdminCall, NodeSettings};
+use crate::host::clock::Clock;
+use crate::host::tuning::{Tunables, Tuning};
 use crate::reactor::{AdminCallReceiver, DataThread, Listeners, Mail, Mailbox, Shared, Stage, WAKER};
-use crate::tuning::{Tunables, Tuning};
+use crate::shared::access::Access;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
@@ -41,8 +41,11 @@ impl Node {
             listen: address.to_string(),
             admin: address.to_string(),
             admin_names: Vec::new(),
-            channels: crate::pubsub::Channels::new(0).into(),
-            members: crate::member_states::MemberStates::new(crate::pubsub::Channels::new(0).into()).into(),
+            channels: crate::shared::pubsub::Channels::new(0).into(),
+            members: crate::shared::member_states::MemberStates::new(
+                crate::shared::pubsub::Channels::new(0).into(),
+            )
+            .into(),
             listen_plain: None,
             sentinel: None,
             peer: address.to_string(),
@@ -54,7 +57,7 @@ impl Node {
             away_max: None,
             memory_bytes: 0,
             step_bytes_max: 0,
-            budget: crate::budget::Budget::for_memory(0).into(),
+            budget: crate::shared::budget::Budget::for_memory(0).into(),
             access: Access::default(),
             certificates: Default::default(),
             zone: None,

@@ -14,7 +14,7 @@ use kvorum_core::lsm::{
     Batch, BlockCache, Db, Error, JobKind, KEY_BYTES_MAX, Lookup, Options, ScanRange, Ticket,
 };
 use kvorum_core::storage::StorageError;
-use kvorum_server::disk::Disk;
+use kvorum_server::host::disk::Disk;
 use readers::Readers;
 use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

@@ -1,7 +1,7 @@
 //! The cache and the open files for reads of tables. Both come in shards, so that threads seldom wait for each other.
 
 use kvorum_core::lsm::{BlockCache, CacheShards};
-use kvorum_server::disk::Disk;
+use kvorum_server::host::disk::Disk;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard};
 

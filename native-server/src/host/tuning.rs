@@ -83,7 +83,7 @@ impl Tuning {
     }
     fn store(&self, values: &mut Tunables, new: Tunables) {
         if new.log != values.log {
-            crate::log::set_level(new.log);
+            super::log::set_level(new.log);
         }
         *values = Tunables { connections_max: new.connections_max.min(self.connections_limit), ..new };
         self.transaction_time_us.store(u64::from(new.transaction_time_ms) * 1_000, Ordering::Relaxed);

@@ -35,7 +35,7 @@ impl Actor {
     }
     /// The same whatever the log level is, for what can change that level.
     pub fn log_at_any_level(&self, what: impl Display) {
-        crate::log::at_any_level(&format!("{self} {what}"));
+        crate::host::log::at_any_level(&format!("{self} {what}"));
     }
 }
 

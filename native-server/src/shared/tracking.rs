@@ -5,8 +5,8 @@
 //!
 //! `tracking` knows no sockets and no other nodes.
 
-use crate::feed::{Demand, FeedState};
-use crate::pubsub::{Address, Loss};
+use super::feed::{Demand, FeedState};
+use super::pubsub::{Address, Loss};
 use bytes::Bytes;
 use kvorum_core::base::hash_key;
 use std::collections::{BTreeMap, BTreeSet, HashMap};

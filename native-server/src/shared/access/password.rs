@@ -4,7 +4,7 @@
 //! A node pays for the slow hash until the right password has come once, and compares digests from then on. Until
 //! then it pays once for each wrong password, so clients that repeat an old one do not hold up those with the right one.
 
-use crate::unusable::Unusable;
+use crate::host::unusable::Unusable;
 use encoding_rs::{Encoding, UTF_8};
 use kvorum_core::base::{from_hex, to_hex};
 use ring::{digest, hmac, pbkdf2};

@@ -4,7 +4,7 @@
 
 use super::InForce;
 use super::configs::Contents;
-use crate::reloads::{self, Part};
+use crate::host::reloads::{self, Part};
 use rustls::pki_types::UnixTime;
 use std::time::{Duration, Instant};
 

@@ -227,7 +227,7 @@ fn kind_of(error: &io::Error) -> StorageErrorKind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::Disk;
+    use crate::host::disk::Disk;
     use kvorum_core::storage::FileKind;
 
     fn table(number: u64) -> FileId {

@@ -4,7 +4,7 @@
 use super::options::{Setup, Side, Source};
 use super::pem::{cause_of, certificates_in, identity_of, key_in, parsed, roots_of};
 use super::provider;
-use crate::unusable::Unusable;
+use crate::host::unusable::Unusable;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::pki_types::{CertificateDer, DnsName, ServerName, UnixTime};

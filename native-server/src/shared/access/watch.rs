@@ -1,7 +1,7 @@
 //! Reads the password file again when it changes. It compares contents, because Kubernetes replaces a folder behind a symbolic link.
 
 use super::{Access, read_password};
-use crate::reloads::{self, Part};
+use crate::host::reloads::{self, Part};
 use std::path::Path;
 use std::time::Duration;
 

@@ -339,7 +339,7 @@ mod tests {
     /// A client and a server that have finished their handshake.
     fn connected() -> [(Tls, Socket); 2] {
         let made = rcgen::generate_simple_self_signed(["here".to_owned()]).unwrap();
-        let (provider, mut roots) = (crate::certificates::provider(), RootCertStore::empty());
+        let (provider, mut roots) = (crate::host::certificates::provider(), RootCertStore::empty());
         roots.add(made.cert.der().clone()).unwrap();
         let client =
             ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();

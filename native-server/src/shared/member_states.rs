@@ -3,7 +3,7 @@
 //! A member sends all of its state on each new connection, and then each change (`reactor/state_sender.rs`). Nothing of it
 //! is stored, and none of it decides about data. All data threads share it. It knows no sockets.
 
-use crate::pubsub::{Channels, Counts};
+use super::pubsub::{Channels, Counts};
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, MemberId};
 use kvorum_core::data::KeyCount;

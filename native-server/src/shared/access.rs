@@ -22,7 +22,7 @@ pub use rule::{KeyUse, Rule, Secret, as_word};
 pub use user::User;
 pub use users::{Change, Users};
 
-use crate::unusable::Unusable;
+use crate::host::unusable::Unusable;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;

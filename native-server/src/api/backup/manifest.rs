@@ -176,7 +176,7 @@ impl fmt::Display for Manifest {
         for (name, why) in &self.without {
             writeln!(f, "Made without {name} ({why}).{enough}")?;
         }
-        let began = crate::clock::utc(self.began_ms);
+        let began = crate::host::clock::utc(self.began_ms);
         let mut subject = "It has";
         if !self.at_risk.is_empty() {
             writeln!(

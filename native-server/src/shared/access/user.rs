@@ -3,7 +3,7 @@
 use super::DEFAULT;
 use super::password::Hash;
 use super::rule::{KeyUse, Rule, Secret};
-use crate::pubsub::Topic;
+use crate::shared::pubsub::Topic;
 use kvorum_core::base::glob_matches;
 use std::sync::Arc;
 

@@ -14,8 +14,8 @@ mod watch;
 pub use configs::verifier_of;
 pub use options::{CA_FILE, NODE_FILE, NODE_KEY_FILE, NODE_NAME, TlsOptions, peer_name};
 
-use crate::stream::{Standing, Tls, Trust};
-use crate::unusable::Unusable;
+use super::stream::{Standing, Tls, Trust};
+use super::unusable::Unusable;
 use configs::{Configs, Contents};
 use options::{Setup, Side};
 use rustls::client::danger::ServerCertVerifier;

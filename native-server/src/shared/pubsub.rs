@@ -10,8 +10,8 @@ mod remote;
 
 pub use remote::{Count, Counts, RemoteSubscribers};
 
-use crate::feed::{Demand, FeedState};
-use crate::tracking::Trackers;
+use super::feed::{Demand, FeedState};
+use super::tracking::Trackers;
 use bytes::Bytes;
 pub use kvorum_core::command::Publication;
 use kvorum_core::command::matching::{Matching, TooCostly};

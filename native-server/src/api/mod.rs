@@ -1,0 +1,3 @@
+//! The formats that a node and the command line both use.
+
+pub mod backup;

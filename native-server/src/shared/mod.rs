@@ -1,0 +1,14 @@
+//! The state that all threads of a node share: the memory budget of clients, their subscriptions and cached keys, what other
+//! members have reported, and the users.
+//!
+//! `shared` opens no socket and starts no request. Each part imports only those listed before it.
+
+pub mod budget;
+pub mod feed;
+
+pub mod tracking;
+
+pub mod pubsub;
+
+pub mod access;
+pub mod member_states;
