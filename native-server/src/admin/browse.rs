@@ -2,13 +2,14 @@
 //! A key travels in the query, because a browser would change `.` and `..` in a path.
 
 use super::budget::Room;
-use super::elements::{Found, Page, found_in, page_op};
 use super::key_details::{Row, add_details};
 use super::keyspaces::Within;
 use super::kv::{bad, read_one, refused};
 use super::login::permit_elements;
-use super::words::OwnedWord;
-use super::{Admin, percent_decode, stream_page};
+use super::{Admin, stream_page};
+use crate::api::collection::{Found, Page, found_in, page_op};
+use crate::api::elements::OwnedWord;
+use crate::api::percent::percent_decode;
 use crate::command::rights::permit_named;
 use crate::command::{ScanWalk, cursor_of, place_of, refusal_message};
 use crate::shared::access::{KeyUse, Login};

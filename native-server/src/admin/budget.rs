@@ -115,7 +115,7 @@ pub async fn meter(State(admin): State<Admin>, request: Request, next: Next) -> 
     if length.is_some_and(|length| length <= SHARE_BYTES) {
         return next.run(request).await;
     }
-    let announced = length.unwrap_or(0).min(super::kv::BULK_BYTES_MAX);
+    let announced = length.unwrap_or(0).min(crate::api::entry::BULK_BYTES_MAX);
     let room = Arc::new(Mutex::new(Room::new(&admin)));
     let request = request.map(|body| {
         let start = (body.into_data_stream(), room.clone(), 0);

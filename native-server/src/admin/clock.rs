@@ -1,6 +1,7 @@
 //! `/clock`: which expired keys a node alone keeps because it does not trust its clock, and an operator's word that the clock is right.
 
 use super::{Admin, problem};
+use crate::api::reports::ClockReport;
 use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
@@ -8,22 +9,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::Micros;
 use kvorum_core::data::Tables;
-use serde::{Deserialize, Serialize};
-
-/// Of all shards of a node.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct ClockReport {
-    /// The name of the node.
-    pub node: String,
-    /// Whether its clock waits for a confirmation.
-    pub is_open: bool,
-    /// What that clock shows, in Unix milliseconds.
-    pub time_ms: u64,
-    /// Up to when the node removes expired values.
-    pub trusted_ms: u64,
-    /// A confirmation removes at least so many keys.
-    pub expired_keys: u64,
-}
+use serde::Deserialize;
 
 /// The time that the operator has seen. A later jump of the clock is not confirmed with it.
 #[derive(Debug, Deserialize)]

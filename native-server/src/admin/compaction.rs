@@ -1,27 +1,12 @@
 //! `/compaction`: has this node free the space of deleted and overwritten data now, and says how far that is.
 
 use super::{Admin, problem};
+use crate::api::reports::Compaction;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use serde::{Deserialize, Serialize};
 use std::sync::LazyLock;
-
-/// Of all shards of a node.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Compaction {
-    /// The name of the node.
-    pub node: String,
-    /// Differs after each start of the node, which ends a compaction.
-    pub run: u32,
-    /// Whether a compaction of all levels is under way.
-    pub running: bool,
-    /// The size of the tables.
-    pub table_bytes: u64,
-    /// Why a flush or compaction has failed, if one has.
-    pub failure: Option<String>,
-}
 
 /// `GET /compaction`: nothing changes.
 pub async fn state(State(admin): State<Admin>) -> Response {

@@ -1,7 +1,8 @@
 //! The copies of one key on all members, for the picture of that key. Each member is asked for its own copy as stored.
 //! Asking repairs nothing, unlike a read.
 
-use super::{Admin, percent_decode, percent_encode};
+use super::Admin;
+use crate::api::percent::{percent_decode, percent_encode};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};

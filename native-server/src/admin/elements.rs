@@ -1,14 +1,15 @@
-//! Collections over HTTP: `/elements/{key}` returns one as [`Page`]s, and `/bulk` takes one as [`Part`]s. The core reads and writes them
-//! (`.page` and `.load` in `value/commands`). This file turns JSON into those calls, and their answers into JSON. An oversized
-//! string travels in the same way.
+//! Collections over HTTP: `/elements/{key}` returns one in pages, and `/bulk` takes one in [`Part`]s, which this file turns into
+//! calls of `.load` (`value/commands` in the core).
 
 use super::budget::Room;
 use super::keyspaces::Within;
-use super::kv::{Entry, bad, no_such_key, read_one, refused};
+use super::kv::{bad, no_such_key, read_one, refused};
 use super::login::permit_elements;
-use super::words::Elements;
-use super::{Admin, percent_decode, problem};
-use crate::host::resp::double_text;
+use super::{Admin, problem};
+use crate::api::collection::{Found, Part, found_in, page_op, runs_of};
+use crate::api::elements::Elements;
+use crate::api::entry::Entry;
+use crate::api::percent::percent_decode;
 use crate::shared::access::{KeyUse, Login};
 use axum::Extension;
 use axum::extract::rejection::QueryRejection;
@@ -16,137 +17,17 @@ use axum::extract::{Query, State};
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::Response;
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, from_hex, to_hex};
-use kvorum_core::data::{Op, Refusal, Reply};
+use kvorum_core::base::{KeyspaceId, from_hex};
+use kvorum_core::data::Op;
 use kvorum_core::ring::Mode;
-use kvorum_core::value::{CHUNK_BYTES, Call, Item, Kind, is_group_row, is_oversized, without_zeros};
-use serde::{Deserialize, Serialize};
+use kvorum_core::value::{CHUNK_BYTES, Call, Kind, is_group_row, is_oversized};
+use serde::Deserialize;
 
 /// Elements of a page, unless a request says otherwise, and at most. The core also ends a page at about 256 KiB.
 pub const COUNT_DEFAULT: u32 = 1_024;
 const COUNT_MAX: u32 = 4_096;
 /// An imported string is stored without its zeros if it has so many bytes, and at most a quarter of its runs have others.
 const SPARSE_BYTES_MIN: usize = 64 << 10;
-
-/// Some elements of a collection, in the order of its type.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Page {
-    /// As `TYPE` calls it.
-    #[serde(rename = "type")]
-    pub kind: String,
-    /// Of the whole collection.
-    pub length: u64,
-    /// When it ends, in Unix milliseconds.
-    pub expires_at_ms: Option<u64>,
-    /// The last id that a stream has given.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_id: Option<String>,
-    /// Where the next page begins; `None` after the last one.
-    pub cursor: Option<String>,
-    /// Those of this page.
-    pub elements: Elements,
-    /// The rows of a stream's consumer groups, which follow its entries.
-    #[serde(default, skip_serializing_if = "Elements::is_empty")]
-    pub groups: Elements,
-}
-
-/// Some elements that are to be written. Other fields are ignored, so a line of an export is one.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Part {
-    /// How many elements the parts before it have. With 0 it replaces the key.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub offset: u64,
-    /// In the last part of a stream: the last id that it has given.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_id: Option<String>,
-    /// Those of this part.
-    pub elements: Elements,
-    /// The rows of a stream's consumer groups, which follow its entries.
-    #[serde(default, skip_serializing_if = "Elements::is_empty")]
-    pub groups: Elements,
-}
-
-impl Part {
-    /// What its groups add to the offset of the next part.
-    pub fn group_row_count(&self) -> u64 {
-        self.groups.iter().filter(|words| words.clone().next() != Some(b"counters")).count() as u64
-    }
-    /// The entry that writes it; `None` if there is nothing to write.
-    pub fn into_entry(self, key: Bytes, kind: Kind, expires_at_ms: u64) -> Option<Entry> {
-        let json = || serde_json::to_vec(&self).expect("numbers and strings can be written to memory");
-        (self.elements.count() > 0 || self.last_id.is_some() || !self.groups.is_empty())
-            .then(|| Entry::new(key, kind, json().into(), expires_at_ms))
-    }
-}
-
-fn is_zero(number: &u64) -> bool {
-    *number == 0
-}
-
-/// What a key holds.
-pub enum Found {
-    /// No such key.
-    Nothing,
-    /// A string that can be read whole.
-    String,
-    /// A collection or an oversized string, with some of its elements.
-    Collection(Page),
-}
-
-/// Names the type of a value that travels in parts, for a message.
-pub fn described(kind: Kind) -> &'static str {
-    if kind == Kind::Chunked { "string of over 16 MiB" } else { kind.name() }
-}
-
-/// The request for a page.
-pub fn page_op(key: &[u8], cursor: &[u8], count: u32) -> Op {
-    Op::call(Call::of(".page", &[key, cursor, count.to_string().as_bytes()]))
-}
-
-/// Reads the reply to [`page_op`].
-pub fn found_in(reply: Reply) -> Result<Found, Refusal> {
-    let unexpected = Refusal::Invalid("internal error: unexpected reply from a shard");
-    if let Reply::Refused(refusal) = reply {
-        return Err(refusal);
-    }
-    let Some(response) = reply.response() else { return Err(unexpected) };
-    let mut items = response.items();
-    match items.next() {
-        Some(Item::Null) => Ok(Found::Nothing),
-        Some(Item::Error(text)) if text.starts_with(b"WRONGTYPE") => Ok(Found::String),
-        _ => page_of(&mut items).map(Found::Collection).ok_or(unexpected),
-    }
-}
-
-fn page_of<'a>(items: &mut impl Iterator<Item = Item<'a>>) -> Option<Page> {
-    let mut number = || if let Item::Integer(number) = items.next()? { Some(number as u64) } else { None };
-    let (kind, length, ends_ms) = (Kind::stored(number()? as u8)?, number()?, number()?);
-    let (Item::Bulk(last_id), Item::Array(count)) = (items.next()?, items.next()?) else { return None };
-    let mut elements = Elements::default();
-    let (mut groups, mut items) = (Elements::default(), items.peekable());
-    for _ in 0..count {
-        let Item::Array(word_count) = items.next()? else { return None };
-        let is_row = kind == Kind::Stream && matches!(items.peek()?, Item::Bulk(word) if is_group_row(word));
-        let elements = if is_row { &mut groups } else { &mut elements };
-        for _ in 0..word_count {
-            match items.next()? {
-                Item::Bulk(word) => elements.push_word(word),
-                Item::DoubleText(bits) => elements.push_word(double_text(f64::from_bits(bits)).as_bytes()),
-                _ => return None,
-            }
-        }
-        elements.end_element();
-    }
-    Some(Page {
-        kind: kind.name().into(),
-        length,
-        expires_at_ms: Some(ends_ms).filter(|ends_ms| *ends_ms > 0),
-        last_id: (kind == Kind::Stream).then(|| String::from_utf8_lossy(last_id).into_owned()),
-        cursor: if let Item::Bulk(next) = items.next()? { Some(to_hex(next)) } else { None },
-        elements,
-        groups,
-    })
-}
 
 /// The request that writes an entry of a collection, and whether it continues an earlier one.
 pub fn load_op(entry: &Entry) -> Result<(Op, bool), String> {
@@ -167,14 +48,6 @@ pub fn load_op(entry: &Entry) -> Result<(Op, bool), String> {
         counts.iter().zip(elements.iter().chain(groups.iter())).flat_map(|(count, words)| count.chain(words));
     let words = std::iter::once(&entry.key[..]).chain(head.map(str::as_bytes)).chain(words);
     Ok((Op::call(Call::new(Call::of(".load", &[]).definition, words)), offset > 0))
-}
-
-/// Cuts the bytes of a string from `start` on into elements, each an offset and bytes. Zeros are left out.
-pub fn runs_of(start: u64, bytes: &[u8]) -> impl Iterator<Item = (String, &[u8])> {
-    let runs = (start..).step_by(CHUNK_BYTES).zip(bytes.chunks(CHUNK_BYTES));
-    runs.filter_map(|(offset, run)| {
-        without_zeros(run).map(|at| ((offset + at.start as u64).to_string(), &run[at]))
-    })
 }
 
 /// Returns an entry that writes a string without its zeros, if it is mostly those. Files and other servers have a bitmap of up
@@ -280,11 +153,4 @@ async fn answer(admin: &Admin, login: &Login, keyspace: KeyspaceId, key: &[u8], 
     let mut response = room.send(body.into());
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response
-}
-
-impl Page {
-    /// Its JSON.
-    pub fn to_json(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("numbers and strings can be written to memory")
-    }
 }

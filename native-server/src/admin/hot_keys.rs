@@ -3,7 +3,7 @@
 use super::Admin;
 use super::keyspaces::Within;
 use super::members::Extent;
-use super::words::OwnedWord;
+use crate::api::elements::OwnedWord;
 use crate::shared::access::{KeyUse, Login};
 use axum::extract::{Query, State};
 use axum::{Extension, Json};

@@ -6,7 +6,7 @@ use super::budget::Room;
 use super::kv::read;
 use super::login::permit_elements;
 use super::scan::next_read_count;
-use super::words::OwnedWord;
+use crate::api::elements::OwnedWord;
 use crate::command::reply_bytes;
 use crate::command::rights::permit_named;
 use crate::shared::access::{KeyUse, Login};

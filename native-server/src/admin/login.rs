@@ -3,7 +3,8 @@
 
 use super::browse::parameter;
 use super::early::Queue;
-use super::{Admin, percent_decode, problem};
+use super::{Admin, problem};
+use crate::api::percent::percent_decode;
 use crate::command::CommandError;
 use crate::command::rights::{forbidden_key, no_member, permit_named};
 use crate::host::stream::canonical;

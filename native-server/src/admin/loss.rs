@@ -2,6 +2,7 @@
 //! accept-loss` repeats the request until it is decided.
 
 use super::{Admin, problem};
+use crate::api::reports::{DroppedAt, LossPlan};
 use crate::host::disk::Disk;
 use crate::reactor::{ShardMail, ShardTables};
 use axum::Json;
@@ -12,34 +13,8 @@ use kvorum_core::base::{DecodeError, KeyspaceId, PartitionId, Reader, Writer};
 use kvorum_core::control::{Histories, Input, Loss};
 use kvorum_core::data::Shard;
 use kvorum_core::message::JournalHistory;
-use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use tokio::sync::oneshot;
-
-/// The answer to `GET /loss`.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct LossPlan {
-    /// What the node's view shows.
-    #[serde(flatten)]
-    pub loss: Loss,
-    /// The members that hold strong writes which accepting the loss drops.
-    #[serde(default)]
-    pub dropped: Vec<DroppedAt>,
-    /// The members whose journals could not be compared.
-    #[serde(default)]
-    pub not_compared: Vec<String>,
-}
-
-/// What one member loses.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct DroppedAt {
-    /// Its name.
-    pub member: String,
-    /// The partition of each such journal.
-    pub partitions: Vec<u16>,
-    /// In all of them together.
-    pub steps: u64,
-}
 
 /// `GET /loss`: what is at stake. Nothing changes.
 pub async fn plan(State(admin): State<Admin>) -> Response {

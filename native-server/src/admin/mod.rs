@@ -36,7 +36,6 @@ mod kv;
 mod last_backup;
 mod scan;
 mod stream_page;
-mod words;
 
 mod copies;
 mod differing;
@@ -56,18 +55,11 @@ mod guard;
 mod login;
 mod loss;
 
-pub use clock::ClockReport;
-pub use compaction::Compaction;
 pub use early::answer_early;
-pub use elements::{Found, Page, Part, described, found_in, page_op, runs_of};
 pub use events::Hub;
-pub use kv::{BulkReply, ENTRY_KEY_BYTES_MAX, Entry, SIBLING_MAX, read_entries, write_entry};
-pub use loss::{DroppedAt, LossPlan};
 pub use page::{PageFiles, set_page};
-pub use problems::Reported;
-pub use sizes::Sizes;
-pub use words::Elements;
 
+use crate::api::entry::BULK_BYTES_MAX;
 use crate::host::stream::Stream;
 use crate::reactor::{AdminCallReceiver, Shared, why_unready};
 use axum::extract::State;
@@ -77,7 +69,6 @@ use axum::routing::{delete, get, post, put};
 use axum::{Json, Router};
 use departure::{DepartureQuery, ZoneQuery};
 use kvorum_core::ring::Liveness;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -259,7 +250,7 @@ fn keys(admin: &Admin) -> Router<Admin> {
         .route("/elements/{key}", get(elements::get))
         .route("/elements/", get(elements::get))
         .route("/elements", post(elements::post))
-        .route("/bulk", post(kv::bulk).layer(axum::extract::DefaultBodyLimit::max(kv::BULK_BYTES_MAX)))
+        .route("/bulk", post(kv::bulk).layer(axum::extract::DefaultBodyLimit::max(BULK_BYTES_MAX)))
         .route("/scan", get(scan::scan))
         .route("/keys", get(browse::keys))
         .route("/key", get(browse::key))
@@ -274,37 +265,9 @@ fn problem(status: StatusCode, code: &str, message: String) -> Response {
     (status, Json(serde_json::json!({ "code": code, "message": message }))).into_response()
 }
 
-/// Encodes any bytes for a path segment or a query.
-pub fn percent_encode(bytes: &[u8]) -> String {
-    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-    percent_encoding::percent_encode(bytes, ESCAPED).to_string()
-}
-
-/// `None` for a malformed escape. The crate would keep it as text, and so read or write a key that nobody meant.
-fn percent_decode(text: &str) -> Option<Vec<u8>> {
-    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
-    text.split('%').skip(1).all(is_escape).then(|| percent_encoding::percent_decode_str(text).collect())
-}
-
 async fn ready(State(admin): State<Admin>) -> (StatusCode, String) {
     match why_unready(&admin.shared) {
         None => (StatusCode::OK, "ready\n".into()),
         Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn any_key_survives_a_path_and_a_malformed_escape_is_refused() {
-        let key: Vec<u8> = (0..=255).collect();
-        assert_eq!(percent_decode(&percent_encode(&key)), Some(key));
-        assert_eq!(percent_encode(b"city:KR:Seoul#2 -._~"), "city%3AKR%3ASeoul%232%20-._~");
-        assert_eq!(percent_decode("a+%2f%2541"), Some(b"a+/%41".to_vec()));
-        for text in ["%", "a%2", "%zz", "%%41", "%4%41", "%+1", "%4é"] {
-            assert_eq!(percent_decode(text), None, "{text}");
-        }
     }
 }

@@ -1,7 +1,8 @@
 //! Serves the web page, whose files are built into this binary. Headers tell the browser how long to cache each file,
 //! and let the page speak to the members of its cluster only.
 
-use super::{Admin, guard, percent_decode};
+use super::{Admin, guard};
+use crate::api::percent::percent_decode;
 use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};

@@ -5,7 +5,8 @@
 //! node names others by their place among the members, sorted by number.
 
 use super::copies::copies_of;
-use super::{Admin, percent_decode, problem};
+use super::{Admin, problem};
+use crate::api::percent::percent_decode;
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};

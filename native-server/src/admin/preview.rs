@@ -4,7 +4,7 @@
 //! until the collection changes.
 
 use super::Admin;
-use super::elements::{Found, found_in, page_op};
+use crate::api::collection::{Found, found_in, page_op};
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Copies, readable, version_of};
 use kvorum_core::value::Version;

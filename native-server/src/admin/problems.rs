@@ -1,37 +1,13 @@
 //! The node's list of problems. The core decides what is one (`kvorum_core::node::problems`); this file gathers the facts for it,
 //! and merges the lists of several members.
 
+use crate::api::reports::Reported;
 use crate::reactor::Shared;
 use kvorum_core::data::{Counters, Snapshot, Standing};
 use kvorum_core::lsm::Error as EngineError;
 use kvorum_core::node::{Disk, Facts, Problem, Unanswering, problems};
-use serde::{Deserialize, Serialize};
 use std::sync::atomic::Ordering;
 use std::time::Instant;
-
-/// A problem as `/status` shows it. Its code is text, because a newer member may know more codes.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Reported {
-    /// Its kind.
-    pub code: String,
-    /// `critical` or `warning`.
-    pub severity: String,
-    /// What is wrong.
-    pub message: String,
-    /// What to do.
-    pub next_step: String,
-    /// The members that have it on their lists.
-    pub nodes: Vec<String>,
-}
-
-impl Reported {
-    /// A problem on the list of the node `name`.
-    pub fn by(name: &str, problem: Problem) -> Reported {
-        let Problem { code, severity, message, next_step, .. } = problem;
-        let (code, severity) = (code.name().into(), severity.name().into());
-        Reported { code, severity, message, next_step, nodes: vec![name.into()] }
-    }
-}
 
 /// The problems of this node, whose shards look like this.
 pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) -> Vec<Problem> {

@@ -1,11 +1,13 @@
 //! Reads of many keys over HTTP: `/scan`, `/lookup` and `/missing`. `kvorum export` and `kvorum import` use them.
 
 use super::budget::Room;
-use super::elements::{COUNT_DEFAULT, Found, described, found_in, page_op};
+use super::elements::COUNT_DEFAULT;
 use super::keyspaces::Within;
-use super::kv::{Entry, bad, read, read_entries, refused, write_entry};
+use super::kv::{bad, read, refused};
 use super::login::permit_elements;
 use super::{Admin, problem};
+use crate::api::collection::{Found, described, found_in, page_op};
+use crate::api::entry::{Entry, read_entries, write_entry};
 use crate::command::{ScanWalk, cursor_of, reply_bytes};
 use crate::shared::access::{KeyUse, Login};
 use axum::body::Bytes as Body;

@@ -1,25 +1,9 @@
 //! The size of each database: what one node holds of it, and what the answers of all members add up to.
 
+use crate::api::reports::{Size, Sizes};
 use kvorum_core::base::{KeyspaceId, MemberId};
 use kvorum_core::data::Snapshot;
 use kvorum_core::ring::{ClusterView, Keyspace, Mode};
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-
-/// The size of a database, or of a node's part of it.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Size {
-    /// Its live keys.
-    pub keys: u64,
-    /// Their size before compression. Only strong keyspaces count it.
-    pub bytes: Option<u64>,
-    /// The owners of a single database.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub nodes: Vec<String>,
-}
-
-/// Sizes by the numbers of their databases.
-pub type Sizes = BTreeMap<u8, Size>;
 
 /// What a member has said that it holds.
 pub struct Holding<'a> {

@@ -2,7 +2,7 @@
 
 use super::Admin;
 use super::members::Extent;
-use super::words::OwnedWord;
+use crate::api::elements::OwnedWord;
 use crate::command::rights::permit_named;
 use crate::shared::access::Login;
 use axum::extract::{Query, State};

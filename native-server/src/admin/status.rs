@@ -1,10 +1,10 @@
 //! `GET /status`: the cluster as the asked node sees it, with the counts and tree roots of every member that answers.
 //! `kvorum status` prints it.
 
-use super::Admin;
-use super::problems::{self, Reported};
-use super::sizes::{self, Holding, Sizes};
+use super::sizes::{self, Holding};
 use super::usage::Usage;
+use super::{Admin, problems};
+use crate::api::reports::{Reported, Sizes};
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::Method;

@@ -2,9 +2,9 @@
 
 use super::Admin;
 use super::budget::Room;
-use super::elements::{Found, Page, found_in, page_op};
 use super::kv::read_one;
-use super::words::Elements;
+use crate::api::collection::{Found, Page, found_in, page_op};
+use crate::api::elements::Elements;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Op, Refusal, Reply};
 use kvorum_core::value::{Call, Item, Transaction, groups_cursor};

@@ -1,3 +1,14 @@
-//! The formats that a node and the command line both use.
+//! The formats that a node and the command line both use: the bodies of the admin port's requests and answers, and the files of
+//! a backup.
+//!
+//! `api` knows no sockets and no running node. Each part imports only those listed before it.
+
+pub mod percent;
+pub mod reports;
+
+pub mod elements;
+pub mod entry;
+
+pub mod collection;
 
 pub mod backup;

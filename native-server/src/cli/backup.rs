@@ -8,9 +8,9 @@ mod spool;
 
 use super::client::Client;
 use super::{AdminOptions, DONE, PARTLY, complain, say};
-use crate::admin::percent_encode;
 use crate::api::backup::wire::{self, Cursor, Page, PageQuery, Survey};
 use crate::api::backup::{Backup, Entry, Manifest, Streaming, Unfinished, local_folder};
+use crate::api::percent::percent_encode;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use collect::{Collector, Members};

@@ -1,7 +1,7 @@
 //! Requests to a node's admin port.
 
 use super::{AdminOptions, KeysOptions};
-use crate::admin::percent_encode;
+use crate::api::percent::percent_encode;
 use crate::host::certificates::pem::certificates_in;
 use crate::host::certificates::{CA_FILE, provider};
 use crate::shared::access::{DEFAULT, basic_header};

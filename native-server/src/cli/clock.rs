@@ -2,7 +2,7 @@
 
 use super::client::Client;
 use super::node::{AskOptions, ask_operator};
-use crate::admin::ClockReport;
+use crate::api::reports::ClockReport;
 use crate::host::clock::utc;
 
 /// Confirms the time that the operator was shown.

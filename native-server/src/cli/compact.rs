@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::follow::LOOK_EVERY;
 use super::{AdminOptions, say};
-use crate::admin::Compaction;
+use crate::api::reports::Compaction;
 use indicatif::HumanBytes;
 
 pub fn run(options: &AdminOptions) -> u8 {

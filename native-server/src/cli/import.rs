@@ -10,7 +10,7 @@ use super::export::TEXT_SUFFIX;
 use super::lanes::{Failure, Lanes, Outcome};
 use super::redis::{self, RedisOptions};
 use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, complain};
-use crate::admin::{ENTRY_KEY_BYTES_MAX, Entry};
+use crate::api::entry::{ENTRY_KEY_BYTES_MAX, Entry};
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
 use indicatif::{ProgressBar, ProgressStyle};

@@ -1,7 +1,7 @@
 //! Sends rows to a node over several connections. All rows of a key go over the same one, batch after batch, and a batch has
 //! a key once: so the last row of a key is the last to be written.
 
-use crate::admin::{BulkReply, Entry};
+use crate::api::entry::{BulkReply, Entry};
 use crate::cli::client::{Answer, Client};
 use bytes::Bytes;
 use kvorum_core::value::Kind;

@@ -4,7 +4,7 @@
 use super::KeysOptions;
 use super::client::{Client, patiently};
 use super::lanes::{Lanes, Outcome};
-use crate::admin::{BulkReply, Entry, read_entries};
+use crate::api::entry::{BulkReply, Entry, read_entries};
 use bytes::Bytes;
 use kvorum_core::base::checksum;
 use std::collections::{BTreeMap, HashSet};

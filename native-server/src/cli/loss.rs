@@ -4,7 +4,7 @@ use super::client::Client;
 use super::complain;
 use super::follow::LOOK_EVERY;
 use super::node::{AskOptions, ask_operator};
-use crate::admin::{DroppedAt, LossPlan};
+use crate::api::reports::{DroppedAt, LossPlan};
 use kvorum_core::control::Loss;
 use std::time::{Duration, Instant};
 

@@ -5,7 +5,7 @@ use super::client::{Answer, Client};
 use super::follow::{End, Halt, LOOK_EVERY, Witnesses};
 use super::status::{Node, Status, columns};
 use super::{AdminOptions, complain, say};
-use crate::admin::percent_encode;
+use crate::api::percent::percent_encode;
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
 use kvorum_core::control::DiskForecast;

@@ -2,7 +2,7 @@
 
 use super::client::{Answer, Client};
 use super::{AdminOptions, DONE, NOT_DONE, complain};
-use crate::admin::{Reported, Sizes};
+use crate::api::reports::{Reported, Sizes};
 use clap::Args;
 use indicatif::{HumanBytes, HumanDuration};
 use kvorum_core::data::Progress;

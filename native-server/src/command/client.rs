@@ -3,7 +3,7 @@
 use super::table::Row;
 use crate::host::resp::Protocol;
 use crate::shared::access::Actor;
-use crate::shared::pubsub::Address;
+use crate::shared::recipient::Address;
 use kvorum_core::base::{KeyspaceId, MemberId, Micros};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;

@@ -5,7 +5,7 @@
 pub mod clock;
 pub mod log;
 
-pub mod reloads;
+pub(crate) mod reloads;
 pub mod tuning;
 pub mod unusable;
 

@@ -2,7 +2,8 @@
 
 use super::context::Context;
 use crate::shared::feed::event_classes;
-use crate::shared::pubsub::{Address, Publication};
+use crate::shared::pubsub::Publication;
+use crate::shared::recipient::Address;
 use bytes::Bytes;
 use kvorum_core::data::Feed;
 use kvorum_core::value::Change;

@@ -34,7 +34,7 @@ use crate::command::{
 use crate::host::keepalive::keep_alive;
 use crate::host::stream::{Stream, canonical};
 use crate::shared::budget::Account;
-use crate::shared::pubsub::Address;
+use crate::shared::recipient::Address;
 use crate::shared::tracking::Invalidation;
 use dispatch::{Dispatcher, Mode};
 use kvorum_core::base::{Micros, Now};

@@ -6,7 +6,7 @@ use super::unanswered::NOT_BEGUN;
 use crate::command::{AdminCall, AdminCallDone, Interruption};
 use crate::host::stream::Stream;
 use crate::shared::access::Login;
-use crate::shared::pubsub::Address;
+use crate::shared::recipient::Address;
 use kvorum_core::base::{KeyspaceId, Now};
 use kvorum_core::data::{Op, Reply, RequestId};
 use mio::Waker;

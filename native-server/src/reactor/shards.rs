@@ -14,7 +14,7 @@ use super::transit::COUNTED_BYTES;
 use super::workers::{Job, Workers};
 use crate::command::reply_bytes;
 use crate::shared::feed::event_classes;
-use crate::shared::pubsub::Address;
+use crate::shared::recipient::Address;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::data::{
     Input, Output, Priority, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input,

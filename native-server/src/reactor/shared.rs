@@ -10,7 +10,7 @@ use crate::command::{ClientInfo, HotKeys, NodeSettings, Row};
 use crate::host::clock::Clock;
 use crate::peer::{AddressBook, Greeting, Reach};
 use crate::shared::member_states::KeyCounts;
-use crate::shared::pubsub::Address;
+use crate::shared::recipient::Address;
 use kvorum_core::data::Throttle;
 use kvorum_core::data::{Counters, Refusal, Standing};
 use kvorum_core::ring::{ClusterView, Disks, Topology};

@@ -80,7 +80,7 @@ impl Outputs for (&mut Clients, &mut Peers) {
     fn send(&mut self, cx: &Context<'_>, to: MemberId, message: &PeerMessage) {
         self.1.send(cx, to, message);
     }
-    fn wake(&mut self, cx: &Context<'_>, client: crate::shared::pubsub::Address) {
+    fn wake(&mut self, cx: &Context<'_>, client: crate::shared::recipient::Address) {
         self.0.on_messages(cx, client);
     }
 }

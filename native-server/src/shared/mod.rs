@@ -5,6 +5,7 @@
 
 pub mod budget;
 pub mod feed;
+pub mod recipient;
 
 pub mod tracking;
 

@@ -11,6 +11,7 @@ mod remote;
 pub use remote::{Count, Counts, RemoteSubscribers};
 
 use super::feed::{Demand, FeedState};
+use super::recipient::{Address, Loss};
 use super::tracking::Trackers;
 use bytes::Bytes;
 pub use kvorum_core::command::Publication;
@@ -101,28 +102,6 @@ impl Delivery {
     pub fn byte_count(&self) -> usize {
         self.publication().byte_count() + self.pattern.as_ref().map_or(0, Bytes::len)
     }
-}
-
-/// Why a subscriber is disconnected.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Loss {
-    /// A message may not have reached this node.
-    Gap,
-    /// It does not read its messages fast enough.
-    Overflow,
-    /// It took too long to find out whether a message matches its pattern.
-    Costly,
-}
-
-/// Where the connection of a subscriber is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Address {
-    /// Its data thread.
-    pub thread: usize,
-    /// Its place among that thread's connections.
-    pub place: u32,
-    /// Its id, because another client may have taken the place.
-    pub id: u64,
 }
 
 #[derive(Debug)]

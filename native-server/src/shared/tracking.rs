@@ -6,7 +6,7 @@
 //! `tracking` knows no sockets and no other nodes.
 
 use super::feed::{Demand, FeedState};
-use super::pubsub::{Address, Loss};
+use super::recipient::{Address, Loss};
 use bytes::Bytes;
 use kvorum_core::base::hash_key;
 use std::collections::{BTreeMap, BTreeSet, HashMap};

@@ -1,7 +1,8 @@
 //! Turns the entries of a backup into what clients see: values, and collections as the parts that `/bulk` takes.
 
 use super::keys::Entry;
-use crate::admin::{self, Found, Part, found_in, page_op};
+use crate::api::collection::{Found, Part, found_in, page_op};
+use crate::api::entry;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, Reader, from_hex};
 use kvorum_core::data::{BackedUp, Reply, read_cell};
@@ -34,7 +35,7 @@ pub struct Contents {
 
 impl Contents {
     /// What is to be written for an entry, in this order. Values that have expired at `now_ms` are left out.
-    pub fn writes_of(&mut self, entry: Entry, now_ms: u64) -> Result<Vec<admin::Entry>, String> {
+    pub fn writes_of(&mut self, entry: Entry, now_ms: u64) -> Result<Vec<entry::Entry>, String> {
         let damaged = |error| format!("key {} cannot be read: {error}", entry.key.escape_ascii());
         match entry.content() {
             BackedUp::Value => {
@@ -45,9 +46,9 @@ impl Contents {
                     .into_iter()
                     .rev()
                     .filter_map(|it| Some((it.value()?, it.expires_at_ms())));
-                let write = |(index, (value, ends_ms)): (usize, (&Bytes, Option<u64>))| admin::Entry {
-                    sibling: index.min(usize::from(admin::SIBLING_MAX)) as u8,
-                    ..admin::Entry::new(entry.key.clone(), Kind::String, value.clone(), ends_ms.unwrap_or(0))
+                let write = |(index, (value, ends_ms)): (usize, (&Bytes, Option<u64>))| entry::Entry {
+                    sibling: index.min(usize::from(entry::SIBLING_MAX)) as u8,
+                    ..entry::Entry::new(entry.key.clone(), Kind::String, value.clone(), ends_ms.unwrap_or(0))
                 };
                 Ok(live.enumerate().map(write).collect())
             }
@@ -100,7 +101,7 @@ impl Collection {
         &mut self,
         mut records: BTreeMap<Bytes, Bytes>,
         now_ms: u64,
-    ) -> Result<Vec<admin::Entry>, String> {
+    ) -> Result<Vec<entry::Entry>, String> {
         if !self.held.lives_at(now_ms) {
             return Ok(Vec::new());
         }
@@ -128,11 +129,11 @@ impl Collection {
         }
         Ok(writes)
     }
-    fn string(&self) -> Result<admin::Entry, String> {
+    fn string(&self) -> Result<entry::Entry, String> {
         let records = &mut &self.chunks;
         match Call::of("get", &[&self.key]).run(&mut Draft::new(records, Totals::default(), Time::UNKNOWN)) {
             Ok(Response::Value(value)) => {
-                Ok(admin::Entry::new(self.key.clone(), Kind::String, value, self.held.ends_ms.unwrap_or(0)))
+                Ok(entry::Entry::new(self.key.clone(), Kind::String, value, self.held.ends_ms.unwrap_or(0)))
             }
             _ => Err(format!("the value of key {} cannot be read", self.key.escape_ascii())),
         }

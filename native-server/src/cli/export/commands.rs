@@ -3,7 +3,8 @@
 //! No command makes a pending entry whose stream entry is deleted. So such an entry is added as a *placeholder*,
 //! claimed, and deleted again.
 
-use crate::admin::{Entry, Page};
+use crate::api::collection::Page;
+use crate::api::entry::Entry;
 use crate::cli::redis::{id_in, id_text, write_command};
 use kvorum_core::base::checksum;
 use kvorum_core::value::Kind;

@@ -1,6 +1,6 @@
 //! One row of a file, with its columns and its text as a JSON object.
 
-use crate::admin::Entry;
+use crate::api::entry::Entry;
 use crate::cli::export::{EXPIRES_COLUMN, TEXT_MARK, TEXT_SUFFIX};
 use bytes::Bytes;
 use kvorum_core::base::from_hex;

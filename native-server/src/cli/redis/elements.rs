@@ -2,7 +2,9 @@
 //! key, so an import that is run again doubles nothing.
 
 use super::connection::{Connection, Reply};
-use crate::admin::{Elements, Entry, Part};
+use crate::api::collection::Part;
+use crate::api::elements::Elements;
+use crate::api::entry::Entry;
 use crate::server::VALUE_BYTES_MAX;
 use bytes::Bytes;
 use kvorum_core::value::Kind;

@@ -16,7 +16,7 @@ use super::source::Source;
 use super::tracking::{Interruption, Mark, Tracking};
 use super::verify::Comparison;
 use super::{RedisOptions, announce, groups, warn};
-use crate::admin::Entry;
+use crate::api::entry::Entry;
 use crate::cli::client::Client;
 use crate::cli::loading::{Findings, Loader, OLDER_NODE, Target, has_keys, keys, quoted, scan};
 use crate::cli::{DONE, KeysOptions, PARTLY, complain};

@@ -5,7 +5,8 @@
 
 use super::connection::{Connection, Reply};
 use super::elements::id_after;
-use crate::admin::{Elements, Page};
+use crate::api::collection::Page;
+use crate::api::elements::Elements;
 use crate::cli::loading::Target;
 use kvorum_core::base::checksum;
 use std::collections::{HashMap, HashSet};

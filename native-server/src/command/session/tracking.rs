@@ -1,6 +1,6 @@
 //! What a connection has asked for with `CLIENT TRACKING`.
 
-use crate::shared::pubsub::Address;
+use crate::shared::recipient::Address;
 use crate::shared::tracking::{Invalidation, Tracker};
 use bytes::Bytes;
 use std::collections::BTreeSet;

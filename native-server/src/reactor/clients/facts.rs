@@ -80,7 +80,7 @@ impl NodeFacts for Context<'_> {
     fn kill(&self, client: &ClientInfo) {
         self.shared.mailboxes[client.address.thread].send(Mail::Kill(client.address));
     }
-    fn wake(&self, client: crate::shared::pubsub::Address) {
+    fn wake(&self, client: crate::shared::recipient::Address) {
         self.shared.wake(client);
     }
     fn unblock(&self, client: &ClientInfo, why: Interruption) {

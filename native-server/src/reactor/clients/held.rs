@@ -5,7 +5,7 @@ use super::dispatch::Dispatcher;
 use super::{Connections, find};
 use crate::reactor::connection::Connection;
 use crate::reactor::context::Context;
-use crate::shared::pubsub::Address;
+use crate::shared::recipient::Address;
 use kvorum_core::base::Micros;
 use std::collections::VecDeque;
 

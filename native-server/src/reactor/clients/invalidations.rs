@@ -8,7 +8,7 @@ use crate::reactor::connection::{Blocked, Connection, Deferred};
 use crate::reactor::context::Context;
 use crate::reactor::mailbox::Mail;
 use crate::shared::access::KeyUse;
-use crate::shared::pubsub::Loss;
+use crate::shared::recipient::Loss;
 use crate::shared::tracking::{Invalidation, UNSENT_BYTES_MAX};
 
 /// Sends those that are due, or disconnects a client that may have missed one. The caller has the connection flushed.

@@ -4,7 +4,7 @@ use super::dispatch::Dispatcher;
 use crate::command::encode_delivery;
 use crate::reactor::connection::Connection;
 use crate::reactor::context::Context;
-use crate::shared::pubsub::Loss;
+use crate::shared::recipient::Loss;
 
 impl Dispatcher {
     /// Also disconnects a subscriber that may have missed a message.
