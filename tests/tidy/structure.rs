@@ -30,7 +30,19 @@ const FOLDERS: &[Folder] = &[
     .banned("crate::value crate::data::calls"),
     Folder::new("core/src/sim", "script verdict options cluster checkers workloads world faults run traffic"),
     Folder::new("core/src/command", AS_DECLARED),
+    Folder::new("native-server/src", AS_DECLARED),
+    Folder::new("native-server/src/host", AS_DECLARED),
+    Folder::new("native-server/src/api", AS_DECLARED),
+    Folder::new("native-server/src/shared", AS_DECLARED),
     Folder::new("native-server/src/command", AS_DECLARED),
+    Folder::new("native-server/src/admin", AS_DECLARED),
+    Folder::new("native-server/src/admin/http", AS_DECLARED),
+    Folder::new("native-server/src/admin/cluster", AS_DECLARED),
+    Folder::new("native-server/src/admin/keys", AS_DECLARED),
+    Folder::new("native-server/src/admin/observe", AS_DECLARED),
+    Folder::new("native-server/src/cli", AS_DECLARED)
+        .routers("completions config")
+        .banned("crate::admin crate::reactor"),
 ];
 
 /// The most files in which a type may have inherent `impl` blocks.
@@ -53,7 +65,7 @@ const SPREAD_TYPES: &[(&str, &str, usize)] = &[
     ("Cell", "core/src/version/cell.rs", 3),
 ];
 
-/// Stands for the order of the `mod` lines in the folder's `mod.rs`.
+/// Stands for the order of the `mod` lines in the folder's `mod.rs` or `lib.rs`.
 const AS_DECLARED: &str = "";
 
 /// The rules for the imports in one folder. Each list is separated by spaces.
@@ -131,10 +143,10 @@ fn declared_module(line: &str) -> Option<&str> {
 
 /// Returns the module that a file or a folder is.
 fn module_of(file: &str) -> ItemPath<'_> {
-    let (package, inner) = file.split_once("/src/").expect("product code lies under src");
+    let (package, inner) = file.split_once("/src").expect("product code lies under src");
     let mut module = vec![package];
-    module.extend(inner.trim_end_matches(".rs").split('/'));
-    if module.ends_with(&["mod"]) || matches!(inner, "lib.rs" | "main.rs") {
+    module.extend(inner.trim_end_matches(".rs").split('/').skip(1));
+    if module.ends_with(&["mod"]) || matches!(inner, "/lib.rs" | "/main.rs") {
         module.pop();
     }
     module
@@ -233,14 +245,15 @@ fn layer_problems(folder: &Folder, sources: &[Source]) -> Vec<String> {
     let sources: Vec<_> =
         sources.iter().filter(|source| module_of(&source.file).starts_with(&home)).collect();
     let part_of = |source: &'_ Source| module_of(&source.file).get(home.len()).map(|part| part.to_string());
+    let routers: Vec<&str> = folder.routers.split_whitespace().collect();
     let layers: Vec<&str> = if folder.layers == AS_DECLARED {
         let lists = sources.iter().filter(|source| part_of(source).is_none());
-        lists.flat_map(|list| code_lines(&list.text)).filter_map(|(_, line)| declared_module(line)).collect()
+        let lines = lists.flat_map(|list| code_lines(&list.text));
+        lines.filter_map(|(_, line)| declared_module(line)).filter(|name| !routers.contains(name)).collect()
     } else {
         folder.layers.split_whitespace().collect()
     };
     let rank = |part: &str| layers.iter().position(|layer| *layer == part);
-    let routers: Vec<&str> = folder.routers.split_whitespace().collect();
     let mut problems = Vec::new();
     if sources.is_empty() {
         problems.push(format!("{name}: there is no such folder: correct its row in FOLDERS"));

@@ -6,8 +6,8 @@
 //!
 //! The control plane decides whether a member can be marked away without risk (`control/planning/away.rs` in the core).
 
-use super::Admin;
-use super::status::Local;
+use super::observe::status::Local;
+use super::state::Admin;
 use kvorum_core::base::MemberId;
 use kvorum_core::control::{Departure, Input, Leave};
 use kvorum_core::ring::{Liveness, Member, View};

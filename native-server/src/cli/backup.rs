@@ -7,7 +7,8 @@ mod overlay;
 mod spool;
 
 use super::client::Client;
-use super::{AdminOptions, DONE, PARTLY, complain, say};
+use super::exit::{DONE, PARTLY, complain, say};
+use super::options::AdminOptions;
 use crate::api::backup::wire::{self, Cursor, Page, PageQuery, Survey};
 use crate::api::backup::{Backup, Entry, Manifest, Streaming, Unfinished, local_folder};
 use crate::api::percent::percent_encode;

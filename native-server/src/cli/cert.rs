@@ -1,7 +1,7 @@
 //! `kvorum cert`: makes the certificates that a cluster needs, without any other program. It checks a certificate before it replaces a
 //! file, and takes no authority out of a `ca.crt`.
 
-use super::{complain, say};
+use super::exit::{complain, say};
 use crate::host::certificates::pem::{cause_of, certificates_in, parsed};
 use crate::host::certificates::{
     CA_FILE, Certificates, NODE_FILE, NODE_KEY_FILE, NODE_NAME, TlsOptions, peer_name, verifier_of,

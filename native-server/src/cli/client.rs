@@ -1,16 +1,14 @@
 //! Requests to a node's admin port.
 
-use super::{AdminOptions, KeysOptions};
+use super::options::{AdminOptions, Authority, KeysOptions};
 use crate::api::percent::percent_encode;
-use crate::host::certificates::pem::certificates_in;
-use crate::host::certificates::{CA_FILE, provider};
+use crate::host::certificates::provider;
 use crate::shared::access::{DEFAULT, basic_header};
 use serde::Deserialize;
 use std::net::{ToSocketAddrs, UdpSocket};
-use std::path::Path;
 use std::time::Duration;
 use ureq::RequestBuilder;
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::tls::TlsConfig;
 
 /// No answer takes longer.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
@@ -21,24 +19,6 @@ const ANSWER_BYTES_MAX: u64 = 192 << 20;
 const TRIES: u32 = 8;
 /// As many as a backup uses at a time.
 const IDLE_COUNT_MAX: usize = 16;
-
-/// Who has signed the certificates of nodes.
-#[derive(Debug, Clone)]
-pub struct Authority(RootCerts);
-
-impl Authority {
-    /// Reads its certificate from a folder.
-    pub fn read(folder: &str) -> Result<Authority, String> {
-        Authority::of_file(&Path::new(folder).join(CA_FILE).to_string_lossy())
-    }
-    /// Reads it from a file.
-    pub fn of_file(file: &str) -> Result<Authority, String> {
-        let pem = std::fs::read(file).map_err(|error| error.to_string());
-        let certificates =
-            pem.and_then(|pem| certificates_in(&pem)).map_err(|why| format!("{file}: {why}"))?;
-        Ok(Authority(certificates.iter().map(|der| Certificate::from_der(der).to_owned()).into()))
-    }
-}
 
 /// One node's admin port.
 pub struct Client {

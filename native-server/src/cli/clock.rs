@@ -1,7 +1,7 @@
 //! `kvorum node confirm-clock`: shows the time of a node that is alone, and lets it remove what has expired by then.
 
 use super::client::Client;
-use super::node::{AskOptions, ask_operator};
+use super::confirmation::{AskOptions, ask_operator};
 use crate::api::reports::ClockReport;
 use crate::host::clock::utc;
 

@@ -1,8 +1,9 @@
 //! `kvorum compact`: has one node compact all its tables, and waits for that.
 
 use super::client::Client;
+use super::exit::say;
 use super::follow::LOOK_EVERY;
-use super::{AdminOptions, say};
+use super::options::AdminOptions;
 use crate::api::reports::Compaction;
 use indicatif::HumanBytes;
 

@@ -1,6 +1,7 @@
 //! `kvorum completions`: prints the script with which a shell completes commands and flags.
 
-use super::{Cli, say};
+use super::Cli;
+use super::exit::say;
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
 

@@ -1,7 +1,8 @@
 //! `kvorum config`: shows the settings of a server and where each comes from, and finds mistakes in them.
 
+use super::Cli;
+use super::exit::{DONE, MISTAKE, complain, say};
 use super::settings::{Settings, settings_of, unknown_variables};
-use super::{Cli, DONE, MISTAKE, complain, say};
 use crate::server::{ServerOptions, memory};
 use clap::{Args, CommandFactory, FromArgMatches, Subcommand};
 use std::ffi::OsString;

@@ -5,8 +5,9 @@
 mod node;
 
 use super::client::{Answer, Client};
+use super::exit::{DONE, MISTAKE, NOT_DONE, complain};
+use super::options::AdminOptions;
 use super::status::Status;
-use super::{AdminOptions, DONE, MISTAKE, NOT_DONE, complain};
 use crate::shared::access::DEFAULT;
 use clap::{Args, ValueEnum};
 use kvorum_core::node::Code;

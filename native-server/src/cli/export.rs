@@ -4,8 +4,9 @@ mod commands;
 mod part_file;
 
 use super::client::{Answer, Client, patiently};
+use super::exit::{DONE, MISTAKE, NOT_DONE, PARTLY, complain};
+use super::options::KeysOptions;
 use super::status::Status;
-use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, complain};
 use crate::api::backup::PacedFile;
 use crate::api::collection::{Page, Part, described};
 use crate::api::entry::{Entry, read_entries};

@@ -1,9 +1,9 @@
 //! Follows a change of the members or of a keyspace until it is done, and shows how far it is.
 
 use super::client::{Answer, Client};
+use super::options::{AdminOptions, admin_url};
 use super::progress::ProgressLine;
 use super::status::{Node, Status, described};
-use super::{AdminOptions, admin_url};
 use kvorum_core::data;
 use serde::Deserialize;
 use std::collections::BTreeSet;

@@ -2,8 +2,9 @@
 //! `--all-or-none` it asks every member, as the Helm chart does before an upgrade.
 
 use super::client::Client;
+use super::exit::say;
+use super::options::{AdminOptions, admin_url};
 use super::status::Status;
-use super::{AdminOptions, admin_url, say};
 use clap::Args;
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;

@@ -6,10 +6,11 @@
 //! `template` makes the key of a `row`, and `lanes` sends both to the node.
 
 use super::client::Client;
+use super::exit::{DONE, MISTAKE, NOT_DONE, PARTLY, complain};
 use super::export::TEXT_SUFFIX;
 use super::lanes::{Failure, Lanes, Outcome};
+use super::options::KeysOptions;
 use super::redis::{self, RedisOptions};
-use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, complain};
 use crate::api::entry::{ENTRY_KEY_BYTES_MAX, Entry};
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;

@@ -1,7 +1,8 @@
 //! `kvorum get`, `kvorum put` and `kvorum del`: read, write and delete keys through a node's admin port.
 
 use super::client::{Client, path_of};
-use super::{DONE, KeysOptions, NOT_DONE, PARTLY, complain};
+use super::exit::{DONE, NOT_DONE, PARTLY, complain};
+use super::options::KeysOptions;
 use clap::Args;
 use std::ffi::OsString;
 use std::io::{Read, Write};

@@ -2,9 +2,10 @@
 //! until what was written before is safe under the new settings. It can be interrupted and repeated at any time.
 
 use super::client::{Answer, Client};
+use super::exit::{complain, say};
 use super::follow::Witnesses;
+use super::options::AdminOptions;
 use super::status::{Keyspace, Status, columns};
-use super::{AdminOptions, complain, say};
 use crate::server::{bytes_of, time_of};
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;

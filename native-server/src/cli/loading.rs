@@ -1,9 +1,9 @@
 //! Writes the keys of another store to a keyspace, and counts those that do not arrive. `kvorum import redis://` and `kvorum restore
 //! --into-cluster` use it.
 
-use super::KeysOptions;
 use super::client::{Client, patiently};
 use super::lanes::{Lanes, Outcome};
+use super::options::KeysOptions;
 use crate::api::entry::{BulkReply, Entry, read_entries};
 use bytes::Bytes;
 use kvorum_core::base::checksum;

@@ -1,9 +1,9 @@
 //! `kvorum node accept-loss`: says which data may be lost, and lets the cluster serve it again as it is.
 
 use super::client::Client;
-use super::complain;
+use super::confirmation::{AskOptions, ask_operator};
+use super::exit::complain;
 use super::follow::LOOK_EVERY;
-use super::node::{AskOptions, ask_operator};
 use crate::api::reports::{DroppedAt, LossPlan};
 use kvorum_core::control::Loss;
 use std::time::{Duration, Instant};

@@ -2,58 +2,62 @@
 //!
 //! `server`, `restore --data`, `recover`, `check` and `reshard` work on a data folder, and `sim` runs the simulator. All other commands talk to a node's
 //! admin port and touch no data folder.
+//!
+//! Each part imports only those listed before it; `completions` and `config` also read the whole [`Cli`]. The types of HTTP come
+//! from `api`: nothing here knows `admin` or `reactor`.
+
+mod exit;
+
+mod options;
+mod progress;
+
+mod client;
+mod confirmation;
+
+mod status;
+
+mod follow;
+mod lanes;
+
+mod loading;
 
 mod cert;
-mod client;
 mod clock;
 mod compact;
-mod completions;
-mod config;
 mod demo;
-mod follow;
 mod health;
 mod keys;
 mod keyspace;
 mod loss;
+
 mod node;
-mod settings;
-mod status;
+
+mod redis;
 
 mod backup;
 mod export;
 mod import;
-mod lanes;
-mod loading;
-mod progress;
-mod redis;
 mod restore;
 
+mod settings;
 mod sim;
+
+mod completions;
+mod config;
 
 #[cfg(test)]
 mod manual;
 
 use crate::server::{
-    CheckOptions, Failure, RecoverOptions, ReshardOptions, ServerOptions, check, recover, reshard, serve,
+    CheckOptions, RecoverOptions, ReshardOptions, ServerOptions, check, recover, reshard, serve,
 };
-use crate::shared::access::{DEFAULT, read_password, warning_about};
-use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
-use client::Authority;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use exit::{DONE, complain, tell};
+use options::AdminOptions;
 use settings::Settings;
 use std::backtrace::BacktraceStatus;
 use std::ffi::OsString;
-use std::fmt::Display;
-use std::path::Path;
 use std::process::ExitCode;
-
-/// Done.
-const DONE: u8 = 0;
-/// Not done, or failed.
-const NOT_DONE: u8 = 1;
-/// A mistake on the command line, or in what is read like one.
-const MISTAKE: u8 = 2;
-/// Partly done.
-const PARTLY: u8 = 3;
 
 #[derive(Debug, Parser)]
 #[command(
@@ -132,98 +136,6 @@ enum Command {
     Completions(completions::CompletionsOptions),
 }
 
-/// The admin port of a node that was not told otherwise.
-const ADMIN: &str = "http://127.0.0.1:7380";
-
-/// Which node to ask.
-#[derive(Debug, Clone, Args)]
-struct AdminOptions {
-    /// Admin port of any node of the cluster
-    #[arg(
-        long,
-        value_name = "URL",
-        default_value = ADMIN,
-        env = "KVORUM_ADMIN",
-        // An address may have a password in it.
-        hide_env_values = true,
-        value_parser = admin_url
-    )]
-    admin: String,
-    /// Folder with the CA certificate (`ca.crt`), for an admin port with TLS
-    #[arg(long, value_name = "DIR", env = "KVORUM_CERTS", value_parser = Authority::read)]
-    certs: Option<Authority>,
-    /// The same as a file, in place of --certs
-    #[arg(long, value_name = "FILE", env = "KVORUM_TLS_CA", value_parser = Authority::of_file)]
-    tls_ca: Option<Authority>,
-    /// User to log in as
-    #[arg(long, value_name = "NAME", env = "KVORUM_USER", default_value = DEFAULT)]
-    user: String,
-    /// File with the password of that user, if it needs one
-    #[arg(long, value_name = "FILE", env = "KVORUM_PASSWORD_FILE", value_parser = password)]
-    password_file: Option<Password>,
-}
-
-impl AdminOptions {
-    fn authority(&self) -> Option<&Authority> {
-        self.tls_ca.as_ref().or(self.certs.as_ref())
-    }
-    /// The address as requests begin with it. That of a node on this machine is known by the scheme that it had before TLS.
-    fn url(&self) -> String {
-        let address = if self.admin == ADMIN { ADMIN.trim_start_matches("http://") } else { &self.admin };
-        if address.contains("://") { address.to_owned() } else { format!("{}{address}", self.scheme()) }
-    }
-    /// What the addresses of admin ports begin with where nobody says it.
-    fn scheme(&self) -> &'static str {
-        if self.authority().is_some() || self.admin.starts_with("https://") { "https://" } else { "http://" }
-    }
-}
-
-/// The content of a password file.
-#[derive(Clone)]
-struct Password(Vec<u8>);
-
-impl std::fmt::Debug for Password {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("(hidden)")
-    }
-}
-
-fn password(file: &str) -> Result<Password, String> {
-    let password = read_password(Path::new(file))?;
-    if let Some(warning) = warning_about(Path::new(file), &password) {
-        complain(format!("warning: {warning}"));
-    }
-    Ok(Password(password))
-}
-
-/// Where keys are.
-#[derive(Debug, Clone, Args)]
-struct KeysOptions {
-    /// Number of the database, as in SELECT
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
-    keyspace: u8,
-    #[command(flatten)]
-    admin: AdminOptions,
-}
-
-/// The address of an admin port. Without a scheme it is the one that the other flags suggest.
-fn admin_url(text: &str) -> Result<String, String> {
-    let url = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
-    let parsed: Result<ureq::http::Uri, _> = url.parse();
-    let is_one = parsed.is_ok_and(|uri| {
-        let authority = uri.authority().map_or("", |authority| authority.as_str());
-        let host = uri.host().unwrap_or_default();
-        // A port that is no number counts as none.
-        let is_address = !host.is_empty() && (authority.ends_with(host) || uri.port_u16().is_some());
-        matches!(uri.scheme_str(), Some("http" | "https")) && is_address
-    });
-    if is_one {
-        Ok(text.trim_end_matches('/').to_owned())
-    } else {
-        Err("give it as HOST:PORT, http://HOST:PORT or https://HOST:PORT, for example 127.0.0.1:7380".into())
-    }
-}
-
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let cli = match parse() {
@@ -283,13 +195,6 @@ fn parse() -> Result<Cli, u8> {
     Ok(Cli { command: Command::Server(options) })
 }
 
-/// Says on stderr what went wrong.
-fn complain(message: impl Display) {
-    use std::io::Write;
-    // A closed stderr is nobody to tell.
-    let _ = writeln!(std::io::stderr(), "kvorum: {message}");
-}
-
 fn server(options: &ServerOptions) -> u8 {
     let log = crate::host::log::start(options.log, options.log_format);
     // A thread that panics leaves a machine in an unknown state: the process ends before it answers from it, and comes
@@ -315,50 +220,4 @@ fn server(options: &ServerOptions) -> u8 {
     };
     log.flush();
     status
-}
-
-/// Says how a question to a cluster, or a change of it, has ended.
-fn say(said: Result<String, String>, is_change: bool) -> u8 {
-    use std::io::Write;
-    match said {
-        // A closed stdout matters only where the text is all that was wanted.
-        Ok(said) if writeln!(std::io::stdout(), "{said}").is_ok() || is_change => DONE,
-        Ok(_) => NOT_DONE,
-        Err(why) => {
-            complain(why);
-            NOT_DONE
-        }
-    }
-}
-
-/// Says how the work on a stopped node's data ended.
-fn tell(outcome: Result<String, Failure>) -> u8 {
-    match outcome {
-        Ok(said) => {
-            use std::io::Write;
-            // It is done, whether or not somebody reads it.
-            let _ = writeln!(std::io::stdout(), "{said}");
-            DONE
-        }
-        Err(failure) => {
-            complain(failure.message);
-            failure.status
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_admin_address_is_http() {
-        assert_eq!(admin_url("127.0.0.1:7380"), Ok("127.0.0.1:7380".into()));
-        assert_eq!(admin_url("https://x"), Ok("https://x".into()));
-        assert_eq!(admin_url("http://n1.example:80/"), Ok("http://n1.example:80".into()));
-        assert_eq!(admin_url("[::1]:7380"), Ok("[::1]:7380".into()));
-        for text in ["", "ftp://x", "http://", "http://:80", "http://a b", "x:99999", "://x"] {
-            assert!(admin_url(text).is_err(), "{text}");
-        }
-    }
 }

@@ -2,15 +2,16 @@
 //! stays until it is done (`follow`). It can be interrupted and repeated at any time.
 
 use super::client::{Answer, Client};
+use super::confirmation::{AskOptions, ask_operator};
+use super::exit::{complain, say};
 use super::follow::{End, Halt, LOOK_EVERY, Witnesses};
+use super::options::AdminOptions;
 use super::status::{Node, Status, columns};
-use super::{AdminOptions, complain, say};
 use crate::api::percent::percent_encode;
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
 use kvorum_core::control::DiskForecast;
 use serde::Deserialize;
-use std::io::{BufRead, IsTerminal, Write};
 
 /// What `kvorum node` does.
 #[derive(Debug, Subcommand)]
@@ -81,19 +82,6 @@ pub struct SpaceOptions {
     /// Go on although a member lacks room for its new partitions; those moves wait until it has room, or a node joins
     #[arg(long)]
     ignore_space: bool,
-}
-
-/// Flags of all that changes something.
-#[derive(Debug, Args)]
-pub struct AskOptions {
-    /// Show the effects without changing anything
-    #[arg(long, conflicts_with = "yes")]
-    pub(super) plan: bool,
-    /// Do not ask for confirmation
-    #[arg(long)]
-    pub(super) yes: bool,
-    #[command(flatten)]
-    pub(super) admin: AdminOptions,
 }
 
 #[derive(Debug, Deserialize)]
@@ -369,23 +357,6 @@ fn disk_table(disks: &[DiskForecast]) -> String {
     };
     let head = ["NODE", "DISK", "FULL NOW", "RECEIVES", "FULL THEN", ""].map(String::from);
     columns(std::iter::once(head).chain(disks.iter().map(row)))
-}
-
-/// Says what follows, and asks the operator whether to go on.
-pub(super) fn ask_operator(ask: &AskOptions, what: &str) -> Result<(), String> {
-    complain(what);
-    if ask.yes {
-        return Ok(());
-    }
-    let unchanged = || "nothing was changed".to_owned();
-    let stdin = std::io::stdin();
-    if !stdin.is_terminal() || !std::io::stderr().is_terminal() {
-        return Err(format!("{}: use --yes to continue without a prompt", unchanged()));
-    }
-    let _ = write!(std::io::stderr(), "Go on? [y/N] ").and_then(|()| std::io::stderr().flush());
-    let mut line = String::new();
-    let _ = stdin.lock().read_line(&mut line);
-    if matches!(line.trim(), "y" | "Y" | "yes") { Ok(()) } else { Err(unchanged()) }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Shows how far a long command has come: as a bar on a terminal, and else as a line on stderr now and then.
 
-use super::complain;
+use super::exit::complain;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::time::{Duration, Instant};
 

@@ -37,8 +37,9 @@ pub(super) use elements::{id_in, id_text};
 mod tracking;
 
 use super::client::Client;
+use super::exit::{DONE, MISTAKE, NOT_DONE, PARTLY, complain};
 use super::loading::{Loader, Target, has_keys, keys};
-use super::{DONE, KeysOptions, MISTAKE, NOT_DONE, PARTLY, Password, complain, password};
+use super::options::{KeysOptions, Password, password};
 use address::Address;
 use clap::Args;
 use progress::Progress;

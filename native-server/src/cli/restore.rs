@@ -2,10 +2,11 @@
 //! makes a data folder instead.
 
 use super::client::{Answer, Client, patiently};
+use super::exit::{NOT_DONE, PARTLY, tell};
 use super::follow::Witnesses;
 use super::loading::{Loader, Target, has_keys};
+use super::options::{AdminOptions, KeysOptions};
 use super::status::Status;
-use super::{AdminOptions, KeysOptions, NOT_DONE, PARTLY, tell};
 use crate::api::backup::{Backup, Contents, local_folder};
 use crate::server::{Failure, restore, shard_count};
 use clap::Args;

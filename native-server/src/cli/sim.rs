@@ -1,6 +1,6 @@
 //! `kvorum sim`: runs the simulator for one seed or many, and reports every broken promise.
 
-use super::{DONE, NOT_DONE, complain};
+use super::exit::{DONE, NOT_DONE, complain};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use kvorum_core::base::checksum_seeded;

@@ -1,7 +1,8 @@
 //! `kvorum status`: prints the cluster as a table for people, or as JSON for programs.
 
 use super::client::{Answer, Client};
-use super::{AdminOptions, DONE, NOT_DONE, complain};
+use super::exit::{DONE, NOT_DONE, complain};
+use super::options::AdminOptions;
 use crate::api::reports::{Reported, Sizes};
 use clap::Args;
 use indicatif::{HumanBytes, HumanDuration};

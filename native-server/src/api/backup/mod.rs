@@ -1,7 +1,7 @@
 //! The formats of a backup: a `folder` or a `stream`, which holds a `manifest` and blocks of `keys`, and the `wire` format in which
 //! members send their copies.
 //!
-//! `admin/backup.rs` reads the copies of one member, and `cli/backup` merges those of all members and writes the backup.
+//! `admin/keys/backup.rs` reads the copies of one member, and `cli/backup` merges those of all members and writes the backup.
 //! `server/restore.rs` makes a data folder from it, and `cli/restore.rs` writes its `contents` to a running cluster. This module knows no
 //! sockets and no engine.
 

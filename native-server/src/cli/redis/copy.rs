@@ -9,7 +9,7 @@ use super::progress::Progress;
 use super::server::{Scan, Server, kind_named};
 use crate::api::collection::runs_of;
 use crate::api::entry::Entry;
-use crate::cli::complain;
+use crate::cli::exit::complain;
 use crate::cli::loading::{Loader, Target, quoted};
 use crate::server::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use bytes::Bytes;

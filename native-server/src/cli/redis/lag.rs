@@ -3,7 +3,7 @@
 
 use super::backlog::Backlog;
 use super::progress::TELL_EVERY;
-use crate::cli::complain;
+use crate::cli::exit::complain;
 use crate::cli::loading::keys;
 use indicatif::{ProgressBar, ProgressFinish};
 use std::sync::Arc;

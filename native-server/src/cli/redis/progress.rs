@@ -1,6 +1,6 @@
 //! Shows how far an import or a comparison is.
 
-use crate::cli::complain;
+use crate::cli::exit::complain;
 use crate::cli::loading::keys;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use std::time::{Duration, Instant};

@@ -6,7 +6,8 @@
 use super::RedisOptions;
 use super::files::{Dataset, Files, Form};
 use super::rdb::Head;
-use crate::cli::{KeysOptions, complain};
+use crate::cli::exit::complain;
+use crate::cli::options::KeysOptions;
 use std::ffi::{OsStr, OsString};
 use std::io::{IsTerminal, Write};
 use std::os::unix::ffi::OsStrExt;

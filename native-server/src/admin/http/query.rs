@@ -1,0 +1,58 @@
+//! What many routes read from a URL: the keyspace, parameters that may hold any bytes, and `local=1`.
+
+use super::response::{bad, no_member};
+use crate::admin::state::Admin;
+use crate::api::percent::percent_decode;
+use axum::extract::{FromRequestParts, OriginalUri};
+use axum::http::Uri;
+use axum::http::request::Parts;
+use axum::response::Response;
+use kvorum_core::base::KeyspaceId;
+use serde::Deserialize;
+
+/// The keyspace that a request is for: that in `/keyspace/{number}` before the rest of its path, else 0.
+pub struct Within(pub KeyspaceId);
+
+impl FromRequestParts<Admin> for Within {
+    type Rejection = Response;
+    async fn from_request_parts(parts: &mut Parts, admin: &Admin) -> Result<Within, Response> {
+        let OriginalUri(uri) =
+            OriginalUri::from_request_parts(parts, admin).await.unwrap_or_else(|never| match never {});
+        let Some((number, _)) = uri.path().strip_prefix("/keyspace/").and_then(|rest| rest.split_once('/'))
+        else {
+            return Ok(Within(KeyspaceId(0)));
+        };
+        let view = admin.shared.view().ok_or_else(no_member)?;
+        let id = number.parse().ok().map(KeyspaceId).filter(|id| view.topology.keyspace(*id).is_some());
+        id.map(Within).ok_or_else(|| {
+            let message =
+                format!("there is no keyspace {number}: `kvorum keyspace list` shows the existing ones");
+            bad(&message)
+        })
+    }
+}
+
+/// The query of a route that answers for the whole cluster, or with `local=1` for this node alone.
+#[derive(Debug, Deserialize)]
+pub struct Extent {
+    local: Option<String>,
+}
+
+impl Extent {
+    /// Whether no other member is to be asked.
+    pub fn is_local(&self) -> bool {
+        self.local.is_some()
+    }
+}
+
+/// The first parameter of that name, empty if there is none. `None` if it is not percent-encoded.
+pub fn parameter(uri: &Uri, name: &str) -> Option<Vec<u8>> {
+    let mut pairs = uri.query().unwrap_or_default().split('&').filter_map(|part| part.split_once('='));
+    let value = pairs.find(|(known, _)| *known == name).map_or("", |(_, value)| value);
+    percent_decode(&value.replace('+', " "))
+}
+
+/// No digits mean 0.
+pub fn number<T: std::str::FromStr + Default>(digits: &[u8]) -> Option<T> {
+    if digits.is_empty() { Some(T::default()) } else { str::from_utf8(digits).ok()?.parse().ok() }
+}

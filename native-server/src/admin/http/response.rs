@@ -1,0 +1,39 @@
+//! The answers that many routes give, and sending on a WebSocket.
+
+use axum::Json;
+use axum::extract::ws::{Message, WebSocket};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use std::time::Duration;
+
+/// A client that takes no message for this long counts as gone.
+const SEND_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Says why something was not done, for programs.
+pub fn problem(status: StatusCode, code: &str, message: String) -> Response {
+    (status, Json(serde_json::json!({ "code": code, "message": message }))).into_response()
+}
+
+/// The request itself is wrong.
+pub fn bad(message: &str) -> Response {
+    problem(StatusCode::BAD_REQUEST, "ERR", message.into())
+}
+
+/// The same request may succeed later.
+pub fn try_again(message: &str) -> Response {
+    problem(StatusCode::SERVICE_UNAVAILABLE, "TRYAGAIN", message.into())
+}
+
+pub fn no_member() -> Response {
+    try_again("this node is not a member of a cluster yet")
+}
+
+pub fn unanswered() -> Response {
+    try_again("a shard did not answer")
+}
+
+/// Sends a message to a client that may have gone.
+pub async fn send(socket: &mut WebSocket, message: Message) -> Result<(), axum::Error> {
+    let sent = tokio::time::timeout(SEND_TIME_MAX, socket.send(message)).await;
+    sent.unwrap_or_else(|late| Err(axum::Error::new(late)))
+}

@@ -1,0 +1,350 @@
+//! `GET /status`: the cluster as the asked node sees it, with the counts and tree roots of every member that answers.
+//! `kvorum status` prints it.
+
+use super::problems;
+use super::sizes::{self, Holding};
+use crate::admin::state::Admin;
+use crate::admin::state::usage::Usage;
+use crate::api::reports::{Reported, Sizes};
+use axum::Json;
+use axum::extract::{Query, State};
+use axum::http::Method;
+use kvorum_core::base::{Format, PartitionId};
+use kvorum_core::data::Progress;
+use kvorum_core::message::Protocols;
+use kvorum_core::ring::{ClusterView, Liveness, Topology};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
+/// What is asked for.
+#[derive(Debug, Deserialize)]
+pub struct StatusQuery {
+    /// What this node holds, without asking others.
+    local: Option<String>,
+    /// Without partitions and their roots, which cost most.
+    brief: Option<String>,
+}
+
+/// What one node holds.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Local {
+    /// Its name.
+    pub name: String,
+    epoch: u64,
+    hints: u64,
+    keys: u64,
+    tombstones: u64,
+    #[serde(default)]
+    bytes: Option<u64>,
+    #[serde(default)]
+    uncollected_seconds: u64,
+    /// The latest format of topologies that it reads; builds that do not say so read 0.
+    #[serde(default)]
+    topology_format: u32,
+    /// Its disk has returned damaged data, and it was not refilled since.
+    #[serde(default)]
+    pub damaged: bool,
+    /// Why it takes no writes, if it takes none.
+    #[serde(default)]
+    refusing: Option<String>,
+    /// Its list of problems; older builds have none.
+    #[serde(default)]
+    problems: Vec<Reported>,
+    /// What is free on its disk, within `--disk-max`.
+    #[serde(default)]
+    free_bytes: Option<u64>,
+    /// Of its build; older builds do not say it.
+    #[serde(default)]
+    version: Option<String>,
+    /// The format of its data folder; builds before format 4 do not say it.
+    #[serde(default)]
+    format: Option<u32>,
+    /// The newest peer protocol of its build; builds before protocol 6 do not say it.
+    #[serde(default)]
+    newest_protocol: Option<u16>,
+    #[serde(default)]
+    usage: Usage,
+    /// What it holds of each database; builds before protocol 6 do not say it.
+    #[serde(default)]
+    sizes: Sizes,
+    #[serde(default)]
+    progress: Option<Progress>,
+    /// Of the trees of the partitions that it holds.
+    pub roots: BTreeMap<u16, String>,
+}
+
+#[derive(Debug, Serialize)]
+struct Cluster {
+    epoch: u64,
+    lineage: String,
+    node: String,
+    partition_count: u16,
+    /// The value of `--placement`.
+    placement: &'static str,
+    /// The tokens of each member; 0 with the balanced placement.
+    tokens: u16,
+    /// The zones whose owners lead while they are healthy.
+    lead_zones: Vec<String>,
+    /// The oldest peer protocol that a member may speak; `None` until a cluster of format 0 or 1 has switched to journals.
+    protocol: Option<u16>,
+    /// The members that the asked node has not heard say its newest protocol, while `protocol` is below that.
+    protocol_waits_for: Vec<String>,
+    /// Those that somebody has made or changed, and 0.
+    keyspaces: Vec<kvorum_core::ring::Keyspace>,
+    /// All of them.
+    databases: Vec<kvorum_core::ring::Keyspace>,
+    /// The numbers of those whose keys share one journal.
+    single_databases: Vec<u8>,
+    /// The size of one copy of each, by their numbers. One is left out if none of its owners answers.
+    sizes: Sizes,
+    /// The limits of those that have any, by their numbers.
+    caches: std::collections::BTreeMap<u8, kvorum_core::ring::CacheLimits>,
+    /// It was created with `--mode redis`.
+    standalone: bool,
+    nodes: Vec<Node>,
+    /// Those of all members that answer.
+    problems: Vec<Reported>,
+    moving: usize,
+    partitions: Vec<Partition>,
+    hints: u64,
+    keys: u64,
+    tombstones: u64,
+    /// Members without whom nothing that is dead can be removed.
+    collection_waits_for: Vec<String>,
+    /// Age of the oldest that any member still keeps.
+    uncollected_seconds: u64,
+}
+
+#[derive(Debug, Serialize)]
+struct Node {
+    name: String,
+    state: Liveness,
+    version: Option<String>,
+    format: Option<u32>,
+    newest_protocol: Option<u16>,
+    listen: String,
+    admin: String,
+    peer: String,
+    refilling: bool,
+    leaving: bool,
+    /// The others have gone on without it, and refill it when it is back.
+    away: bool,
+    zone: String,
+    /// Who takes its place as soon as it has joined.
+    successor: String,
+    answers: bool,
+    /// Why it does not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    why_no_answer: Option<String>,
+    /// Why it takes no writes, if it takes none.
+    refusing: Option<String>,
+    hints: Option<u64>,
+    keys: Option<u64>,
+    /// What its data takes, in memory and in tables.
+    bytes: Option<u64>,
+    /// What is free on its disk, within `--disk-max`.
+    free_bytes: Option<u64>,
+    #[serde(flatten)]
+    usage: Usage,
+    /// How far it has come in a join, a move, a refill or a catch-up.
+    progress: Option<Progress>,
+    /// Milliseconds by which its clock is ahead of that of the node that was asked.
+    clock_ahead_ms: Option<i64>,
+    primaries: usize,
+    replicas: usize,
+    /// Partitions that it held, and of which it may still keep writes for others.
+    releasing: usize,
+}
+
+#[derive(Debug, Serialize)]
+struct Partition {
+    id: u16,
+    owners: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    next: Vec<String>,
+    /// The members that should get it, and lack the room.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    waits_for: Vec<String>,
+    roots: BTreeMap<String, String>,
+}
+
+/// `GET /status`: the cluster as this node sees it, with what each reachable member holds.
+pub async fn status(State(admin): State<Admin>, Query(query): Query<StatusQuery>) -> Json<serde_json::Value> {
+    let is_brief = query.brief.is_some();
+    let own = describe(&admin, is_brief).await;
+    if query.local.is_some() {
+        return json(&own);
+    }
+    match admin.shared.view() {
+        Some(view) => json(&cluster(&admin, &view, own, is_brief).await),
+        None => json(&serde_json::json!({
+            "epoch": 0, "node": own.name, "nodes": [], "partitions": [], "hints": own.hints,
+            "problems": own.problems,
+        })),
+    }
+}
+
+/// The cluster and what this node holds, without asking others: the first message of an event stream.
+pub async fn snapshot(admin: &Admin) -> serde_json::Value {
+    let own = local(admin).await;
+    let view = admin.shared.view();
+    serde_json::json!({
+        "node": own.name,
+        "me": view.as_ref().map(|view| view.me),
+        "liveness": view.as_ref().map(|view| view.liveness.clone()),
+        "topology": view.as_ref().map(|view| view.topology.as_ref().clone()),
+        "local": own,
+    })
+}
+
+fn json(value: &impl Serialize) -> Json<serde_json::Value> {
+    Json(serde_json::to_value(value).unwrap_or_default())
+}
+
+/// What this node holds.
+pub async fn local(admin: &Admin) -> Local {
+    describe(admin, false).await
+}
+
+async fn describe(admin: &Admin, is_brief: bool) -> Local {
+    let ((snapshots, refusals), name) = (admin.snapshots().await, &admin.shared.settings.name);
+    let own = problems::own(&admin.shared, &snapshots, &refusals);
+    let mut local = Local {
+        name: name.clone(),
+        epoch: admin.shared.view().map_or(0, |view| view.topology.epoch.0),
+        hints: 0,
+        keys: 0,
+        tombstones: 0,
+        bytes: Some(0),
+        uncollected_seconds: 0,
+        topology_format: Topology::FORMAT_LATEST.0,
+        damaged: admin.shared.is_damaged.load(Ordering::Relaxed),
+        refusing: None,
+        problems: own.into_iter().map(|problem| Reported::by(name, problem)).collect(),
+        free_bytes: None,
+        version: Some(env!("CARGO_PKG_VERSION").into()),
+        format: Some(Format::LATEST.0),
+        newest_protocol: Some(Protocols::ALL.newest),
+        usage: Usage::of(admin),
+        sizes: admin.shared.view().map(|view| sizes::held(&view, &snapshots)).unwrap_or_default(),
+        progress: problems::standing(&snapshots).progress,
+        roots: BTreeMap::new(),
+    };
+    for snapshot in snapshots {
+        local.hints += snapshot.counters.hints_pending;
+        local.keys += snapshot.counters.keys;
+        local.tombstones += snapshot.counters.tombstones;
+        local.free_bytes = snapshot.disk.space.map(|space| space.free_bytes);
+        let engine = &snapshot.engine;
+        local.refusing = local.refusing.or_else(|| engine.refusing.clone());
+        let bytes = engine.memtable_bytes + engine.table_bytes.iter().sum::<u64>();
+        local.bytes = local.bytes.map(|sum| sum + bytes);
+        local.uncollected_seconds = local.uncollected_seconds.max(snapshot.counters.uncollected_seconds);
+        let roots = snapshot.roots.iter().filter(|_| !is_brief);
+        local.roots.extend(roots.map(|(partition, root)| (partition.0, format!("{root:032x}"))));
+    }
+    local
+}
+
+async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) -> Cluster {
+    let topology = &view.topology;
+    let mut answers: BTreeMap<String, Local> = BTreeMap::from([(own.name.clone(), own)]);
+    let mut silences = BTreeMap::new();
+    let path = if is_brief { "/status?local=1&brief=1" } else { "/status?local=1" };
+    for (id, answer) in admin.call_members(view, Method::GET, path).await {
+        match answer.map(|body| serde_json::from_slice::<Local>(&body)) {
+            Ok(local) => answers.extend(local.map(|local| (local.name.clone(), local))),
+            Err(why) => silences.extend([(id, why)]),
+        }
+    }
+    let (seen, awaited) = admin
+        .control_snapshot()
+        .await
+        .map(|seen| (seen.members, seen.protocol_waits_for))
+        .unwrap_or_default();
+    let clocks: BTreeMap<_, _> = seen.into_iter().map(|member| (member.id, member.clock_ahead_ms)).collect();
+    let name = |id| topology.member(id).map_or_else(String::new, |member| member.name.clone());
+    let partition = |(index, state): (usize, &kvorum_core::ring::PartitionState)| {
+        let owners: Vec<String> = state.owners.iter().map(|id| name(*id)).collect();
+        let root = |owner: &String| {
+            let root = answers.get(owner)?.roots.get(&(index as u16))?;
+            Some((owner.clone(), root.clone()))
+        };
+        let roots = owners.iter().filter_map(root).collect();
+        let waiting = view.extension.waiting_move(PartitionId(index as u16));
+        let waits_for = waiting.iter().flat_map(|it| &it.receivers).map(|id| name(*id)).collect();
+        let next = state.next.iter().map(|id| name(*id)).collect();
+        Partition { id: index as u16, next, waits_for, roots, owners }
+    };
+    let node = |member: &kvorum_core::ring::Member| {
+        let answer = answers.get(&member.name);
+        Node {
+            name: member.name.clone(),
+            state: view.liveness_of(member.id),
+            version: answer.and_then(|local| local.version.clone()),
+            format: answer.and_then(|local| local.format),
+            newest_protocol: answer.and_then(|local| local.newest_protocol),
+            listen: member.listen.clone(),
+            admin: member.admin.clone(),
+            peer: member.peer.clone(),
+            refilling: member.refilling,
+            leaving: member.leaving,
+            away: member.away,
+            zone: member.zone.clone(),
+            successor: member.successor.clone(),
+            answers: answer.is_some(),
+            why_no_answer: silences.get(&member.id).cloned(),
+            refusing: answer.and_then(|local| local.refusing.clone()),
+            hints: answer.map(|local| local.hints),
+            keys: answer.map(|local| local.keys),
+            bytes: answer.and_then(|local| local.bytes),
+            free_bytes: answer.and_then(|local| local.free_bytes),
+            usage: answer.map(|local| local.usage).unwrap_or_default(),
+            progress: answer.and_then(|local| local.progress),
+            clock_ahead_ms: clocks.get(&member.id).copied().flatten(),
+            primaries: topology.partitions.iter().filter(|p| p.owners.first() == Some(&member.id)).count(),
+            replicas: topology.partitions.iter().filter(|p| p.owners.contains(&member.id)).count(),
+            releasing: topology.partitions.iter().filter(|p| p.releasing.contains(&member.id)).count(),
+        }
+    };
+    // Older members take the upgraded ones for dead, and would advise to remove them.
+    let reached = admin.shared.reach.answers(view, std::time::Instant::now());
+    let older = [reached.older, reached.left_behind].concat();
+    let current = answers.values().filter(|local| older.iter().all(|id| name(*id) != local.name));
+    let holdings = topology.members.iter().filter_map(|member| {
+        let Local { sizes, progress, .. } = answers.get(&member.name)?;
+        Some(Holding { member: member.id, sizes, is_behind: member.refilling || progress.is_some() })
+    });
+    Cluster {
+        epoch: topology.epoch.0,
+        lineage: format!("{:016x}", topology.lineage),
+        node: name(view.me),
+        partition_count: topology.partition_count(),
+        placement: view.extension.settings.placement.name(),
+        tokens: view.extension.settings.placement.token_count(),
+        lead_zones: view.extension.lead_zones.clone(),
+        protocol: view.extension.is_in_force().then_some(view.extension.protocol),
+        protocol_waits_for: awaited.into_iter().map(name).collect(),
+        keyspaces: topology.named_keyspaces().cloned().collect(),
+        databases: topology.keyspaces.clone(),
+        single_databases: topology
+            .keyspaces
+            .iter()
+            .filter(|it| view.extension.is_single(it.id))
+            .map(|it| it.id.0)
+            .collect(),
+        sizes: sizes::of_cluster(view, &holdings.collect::<Vec<_>>()),
+        caches: view.extension.settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect(),
+        standalone: view.extension.settings.standalone,
+        nodes: topology.members.iter().map(node).collect(),
+        problems: problems::merge(current.flat_map(|local| &local.problems)),
+        moving: view.extension.moving_count(topology).max(view.extension.merging.len()),
+        partitions: topology.partitions.iter().filter(|_| !is_brief).enumerate().map(partition).collect(),
+        hints: answers.values().map(|local| local.hints).sum(),
+        keys: answers.values().map(|local| local.keys).sum(),
+        tombstones: answers.values().map(|local| local.tombstones).sum(),
+        collection_waits_for: view.missing().map(|member| member.name.clone()).collect(),
+        uncollected_seconds: answers.values().map(|local| local.uncollected_seconds).max().unwrap_or(0),
+    }
+}
