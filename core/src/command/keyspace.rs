@@ -5,6 +5,7 @@
 
 use super::args::Args;
 use super::error::{CommandError, err, integer, is, no_member, syntax};
+use super::mode_advice::NO_DATABASE;
 use super::route::Route;
 use super::task::{Fallback, Flush, OneStep, RandomWalk, ScanWalk, Task, TaskKind, Walk};
 use crate::base::KeyspaceId;
@@ -41,8 +42,7 @@ pub fn select(word: &[u8], view: Option<&ClusterView>) -> Result<KeyspaceId, Com
         if view.is_some_and(|view| view.extension.settings.standalone) {
             return err("DB index is out of range");
         }
-        err("DB index is out of range: `kvorum keyspace list` shows the existing databases, `kvorum keyspace create` adds one, \
-             and a cluster created with --mode redis has 0 to 15")
+        NO_DATABASE.0
     })
 }
 

@@ -11,6 +11,7 @@ pub mod matching;
 mod reply;
 
 mod error;
+mod mode_advice;
 
 mod answer;
 mod publication;
@@ -37,6 +38,7 @@ pub use error::{
 };
 pub use keyspace::{AllKeys, route_all_keys, script_call, select};
 pub use lanes::{Batch, Finished, Lanes, Rest, Start, Work};
+pub use mode_advice::without_mode_advice;
 pub use publication::{Publication, begin_answer};
 pub use queue::Queued;
 pub use reply::{Encoded, Protocol, Replies, double_text};

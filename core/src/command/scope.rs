@@ -1,13 +1,10 @@
 //! Which keys of a client's keyspace can change in one step.
 
 use super::error::CommandError;
+use super::mode_advice::{CROSS_SLOT, NEEDS_STRONG};
 use super::reply::Protocol;
 use crate::base::KeyspaceId;
 use crate::ring::{ClusterView, Keyspace, Mode, slot_of};
-
-const NO_APSAFE: &str = "this keyspace is available, not strong: a read-modify-write command would lose updates here; use database 1 (SELECT 1, or \
- /1 at the end of the URL), which is strong, or KV.GET … WITHCONTEXT and KV.PUT … CONTEXT, which keep concurrent writes; in a cluster \
- created with --mode redis all databases are strong";
 
 /// What routing needs to know of the connection that has sent a command.
 #[derive(Debug, Clone, Copy)]
@@ -26,7 +23,7 @@ pub struct Caller {
 
 /// The error for a command that only a strong keyspace has.
 pub fn needs_strong() -> CommandError {
-    CommandError { code: "NOAPSAFE", message: NO_APSAFE.into() }
+    NEEDS_STRONG.0
 }
 
 /// See the module.
@@ -58,12 +55,7 @@ impl Scope {
         let slot = slot_of(first);
         match self {
             Scope::Nothing => Err(needs_strong()),
-            Scope::Slot if keys.any(|key| slot_of(key) != slot) => Err(CommandError {
-                code: "CROSSSLOT",
-                message: "Keys in request don't hash to the same slot: give them one {tag}, or use a keyspace that was created with --single, \
-                          or a cluster created with --mode redis"
-                    .into(),
-            }),
+            Scope::Slot if keys.any(|key| slot_of(key) != slot) => Err(CROSS_SLOT.0),
             _ => Ok(()),
         }
     }

@@ -4,6 +4,8 @@ use bytes::Bytes;
 use kvorum_core::value::Kind;
 use serde::{Deserialize, Serialize};
 
+/// The body of the 404 for a key that does not exist. An unknown route has another.
+pub const NO_SUCH_KEY: &str = "no such key\n";
 /// Longest body of a batch.
 pub const BULK_BYTES_MAX: usize = 64 << 20;
 

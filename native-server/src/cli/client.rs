@@ -14,6 +14,8 @@ use ureq::tls::TlsConfig;
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 /// Longest answer: a status of many partitions, a value.
 const ANSWER_BYTES_MAX: u64 = 192 << 20;
+/// The limit of the `http` crate.
+const URL_BYTES_MAX: usize = 65_534;
 
 /// A page that may be tried again is, this often.
 const TRIES: u32 = 8;
@@ -106,50 +108,49 @@ impl Client {
     fn shown(&self) -> &str {
         self.base.rsplit_once('@').map_or(&self.base, |(_, address)| address)
     }
-    fn said<E: std::fmt::Display>(&self, error: E) -> String {
-        let error = error.to_string();
-        if error.contains("uri too long") {
-            return "the key is too long for a URL: at most 65536 bytes, or about 21000 if they need escaping; a Redis client can \
-             use any key of up to 65536 bytes"
-                .into();
+
+    /// Says why a request got no answer, and what to do about it.
+    fn explain(&self, error: &ureq::Error) -> String {
+        let node = self.shown();
+        let tls_error = match error {
+            ureq::Error::Rustls(error) => Some(error),
+            ureq::Error::Io(error) => error.get_ref().and_then(|inner| inner.downcast_ref()),
+            _ => None,
+        };
+        let is_not_http = matches!(error, ureq::Error::Protocol(ureq_proto::Error::HttpParseFail(_)));
+        match tls_error {
+            Some(rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented) => format!(
+                "{node}: {error}; give --certs with the folder of the `ca.crt` that signed its certificate, or --tls-ca with that file"
+            ),
+            _ if is_not_http && self.base.starts_with("https://") => format!(
+                "{node} does not speak HTTP: --admin takes the admin port (7380 by default), not the Redis port"
+            ),
+            _ if is_not_http => format!(
+                "{node} does not speak HTTP: --admin takes the admin port, not the Redis port; if it speaks TLS, give --certs, or \
+                 https:// before its address"
+            ),
+            _ => format!(
+                "{node} does not answer: {error}; is a node running there? Choose another one with --admin"
+            ),
         }
-        if error.contains("certificate") {
-            return format!(
-                "{}: {error}; give --certs with the folder of the `ca.crt` that signed its certificate, or --tls-ca with that file",
-                self.shown()
-            );
-        }
-        if error.contains("http parse fail") && self.base.starts_with("https://") {
-            return format!(
-                "{} does not speak HTTP: --admin takes the admin port (7380 by default), not the Redis port",
-                self.shown()
-            );
-        }
-        if error.contains("http parse fail") {
-            return format!(
-                "{} does not speak HTTP: --admin takes the admin port, not the Redis port; if it speaks TLS, give --certs, or \
-                 https:// before its address",
-                self.shown()
-            );
-        }
-        format!(
-            "{} does not answer: {error}; is a node running there? Choose another one with --admin",
-            self.shown()
-        )
     }
+
     fn read(
         &self,
         response: Result<ureq::http::Response<ureq::Body>, ureq::Error>,
     ) -> Result<Answer, String> {
-        let mut response = response.map_err(|error| self.said(error))?;
+        let mut response = response.map_err(|error| self.explain(&error))?;
         let cursor =
             response.headers().get("x-kvorum-cursor").and_then(|value| value.to_str().ok()?.parse().ok());
         let status = response.status().as_u16();
         let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec();
-        Ok(Answer { status, cursor, body: body.map_err(|error| self.said(error))? })
+        Ok(Answer { status, cursor, body: body.map_err(|error| self.explain(&error))? })
     }
-    fn url(&self, path: &str) -> String {
-        format!("{}{}{path}", self.base, self.keyspace)
+    fn url(&self, path: &str) -> Result<String, &'static str> {
+        Some(format!("{}{}{path}", self.base, self.keyspace)).filter(|url| url.len() <= URL_BYTES_MAX).ok_or(
+            "the key is too long for a URL: at most 65536 bytes, or about 21000 if they need escaping; a Redis client can \
+             use any key of up to 65536 bytes",
+        )
     }
     fn known<B>(&self, request: RequestBuilder<B>) -> RequestBuilder<B> {
         match &self.password {
@@ -159,19 +160,19 @@ impl Client {
     }
     /// `GET` of a path.
     pub fn get(&self, path: &str) -> Result<Answer, String> {
-        self.read(self.known(self.agent.get(self.url(path))).call())
+        self.read(self.known(self.agent.get(self.url(path)?)).call())
     }
     /// `DELETE` of a path.
     pub fn delete(&self, path: &str) -> Result<Answer, String> {
-        self.read(self.known(self.agent.delete(self.url(path))).call())
+        self.read(self.known(self.agent.delete(self.url(path)?)).call())
     }
     /// `PUT` of bytes.
     pub fn put(&self, path: &str, body: &[u8]) -> Result<Answer, String> {
-        self.read(self.known(self.agent.put(self.url(path))).send(body))
+        self.read(self.known(self.agent.put(self.url(path)?)).send(body))
     }
     /// `POST` of bytes.
     pub fn post(&self, path: &str, body: &[u8]) -> Result<Answer, String> {
-        self.read(self.known(self.agent.post(self.url(path))).send(body))
+        self.read(self.known(self.agent.post(self.url(path)?)).send(body))
     }
 }
 

@@ -3,13 +3,11 @@
 use super::client::{Client, path_of};
 use super::exit::{DONE, NOT_DONE, PARTLY, complain};
 use super::options::KeysOptions;
+use crate::api::entry::NO_SUCH_KEY;
 use clap::Args;
 use std::ffi::OsString;
 use std::io::{Read, Write};
 use std::os::unix::ffi::OsStrExt;
-
-/// A node's answer for a key that does not exist. Builds that know no other keyspaces answer 404 to them as well.
-const ABSENT: &[u8] = b"no such key\n";
 
 /// Flags of `kvorum get`.
 #[derive(Debug, Args)]
@@ -45,7 +43,9 @@ pub struct DelOptions {
 pub fn get(options: &GetOptions) -> u8 {
     let answer = Client::of_keys(&options.at).get(&path_of(options.key.as_bytes()));
     let value = answer.and_then(|answer| match answer.status {
-        404 if answer.body == ABSENT => Err(format!("no such key: {}", options.key.display())),
+        404 if answer.body == NO_SUCH_KEY.as_bytes() => {
+            Err(format!("no such key: {}", options.key.display()))
+        }
         _ => answer.done(),
     });
     match value {

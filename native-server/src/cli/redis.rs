@@ -8,6 +8,7 @@
 
 mod address;
 mod connection;
+mod error_reply;
 mod tls;
 
 mod files;

@@ -10,10 +10,9 @@ use super::{local, login, route, sentinel, tracking, transaction};
 use crate::host::resp::{Args, OwnedArgs, Replies};
 use bytes::Bytes;
 use kvorum_core::base::Micros;
-use kvorum_core::command::{Answer, encode_response, is};
+use kvorum_core::command::{Answer, encode_response, is, without_mode_advice};
 use kvorum_core::data::{Expiry, Op};
 use kvorum_core::node::mode_of;
-use std::borrow::Cow;
 
 const NO_FEED: &str =
     "not done, try again: changes cannot be followed, because too few owners of some strong keys answer";
@@ -61,14 +60,11 @@ pub fn plan(
 /// member of another kind of cluster, says so instead.
 #[cold]
 fn without_given_advice(error: CommandError, node: &dyn NodeFacts) -> CommandError {
-    // Only a formatted message can hold words of the client.
-    let Cow::Borrowed(message) = error.message else { return error };
-    let Some((before, _)) = message.split_once("cluster created with --mode redis") else { return error };
+    let Some(rest) = without_mode_advice(&error) else { return error };
     let is_given = node.settings().tuning.get().given_mode == Some("redis");
     let Some(mode) = node.view().map(|view| mode_of(view)).filter(|mode| is_given && *mode != "redis") else {
         return error;
     };
-    let rest = before.rsplit_once([',', ';']).map_or(before, |(rest, _)| rest);
     let message = format!(
         "{rest}; this node ignores its --mode, because its cluster was created with --mode {mode}: see `kvorum status`"
     );

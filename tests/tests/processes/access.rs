@@ -233,6 +233,8 @@ fn stock_clients_speak_tls_and_strangers_hear_why_not() {
 
     // Who has no certificate of the authority is no node, nor does he take this one for one.
     let theirs = certificates(root_folder, "theirs", "n4");
+    let distrusted = kvorum(&["status", "--admin", &nodes[0].admin.to_string(), "--certs", &theirs]);
+    assert!(complaint(&distrusted).contains("give --certs with the folder"), "{distrusted:?}");
     for (name, flags, why) in
         [("n4", &["--certs", &theirs][..], "certificate"), ("n5", &[], "does not speak Kvorum")]
     {

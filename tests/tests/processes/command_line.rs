@@ -1,7 +1,7 @@
 //! The commands `kvorum get`, `put`, `del`, `import`, `export` and `status`, against real nodes.
 
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, binary, complaint, kvorum};
+use kvorum_tests::node::{Node, binary, complaint, free_address, kvorum};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::{say, short_or_long};
 use std::io::Write;
@@ -55,7 +55,7 @@ fn keys_are_put_got_and_deleted_byte_for_byte() {
 
 #[test]
 fn a_node_that_is_not_there_is_named_with_what_to_do() {
-    let url = format!("http://{}", kvorum_tests::node::free_address());
+    let url = format!("http://{}", free_address());
     for args in [&["status"][..], &["get", "k"], &["put", "k", "v"], &["del", "k"]] {
         let output = kvorum(&[args, &["--admin", &url]].concat());
         assert_eq!(code(&output), 1, "{args:?}");
@@ -355,4 +355,25 @@ fn an_export_warns_of_formulas_or_keeps_every_cell_text_for_a_spreadsheet() {
     let refused = run(node, &["import", path, "--exported"]);
     assert!(code(&refused) != 0 && complaint(&refused).contains("apostrophe"), "{}", complaint(&refused));
     assert_eq!(code(&run(node, &["export", &path.replace(".csv", ".jsonl"), "--for-spreadsheet"])), 2);
+}
+
+#[test]
+fn a_request_that_gets_no_answer_says_what_to_do() {
+    let cluster = Cluster::lone(&[]);
+    let (url, long_key) = (cluster[0].url(), "%".repeat(22_000));
+    let listener = std::net::TcpListener::bind(free_address()).unwrap();
+    let not_http = listener.local_addr().unwrap().to_string();
+    let server = std::thread::spawn(move || {
+        let (mut stream, _) = listener.accept().unwrap();
+        stream.write_all(b"-ERR unknown command\r\n").unwrap();
+        std::io::copy(&mut stream, &mut std::io::sink())
+    });
+    let fails = |key: &str, admin: &str, advice: &str| {
+        let output = kvorum(&["get", key, "--admin", admin]);
+        assert!(output.status.code() == Some(1) && complaint(&output).contains(advice), "{output:?}");
+    };
+    fails(&long_key, &url, "the key is too long for a URL");
+    fails("k", &not_http, "does not speak HTTP: --admin takes the admin port");
+    drop(server.join().unwrap());
+    fails("k", &not_http, "is a node running there?");
 }

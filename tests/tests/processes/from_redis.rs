@@ -402,7 +402,8 @@ fn a_redis_cluster_and_a_redis_with_tls_are_imported() {
         ["--source-ca", &ca, "--source-cert", &cert, "--source-key", &key],
     );
     import(&url.replace("rediss", "redis"), &cluster[0], &[], 1, &["use rediss://"]);
-    import(&url, &cluster[0], &[], 1, &["give --source-ca"]);
+    let said = import(&url, &cluster[0], &[], 1, &["give --source-ca"]);
+    assert!(!said.contains("use redis://"), "{said}");
     import(&url, &cluster[0], &flags[..2], 1, &["--source-cert"]);
     import(&url, &cluster[0], &flags, 0, &["1 key copied"]);
 }

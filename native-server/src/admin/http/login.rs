@@ -75,7 +75,9 @@ impl Need {
             _ => Need::Admin,
         }
     }
-    fn check(&self, user: &User) -> Result<(), CommandError> {
+
+    /// The error comes with its reason for `ACL LOG`.
+    fn check(&self, user: &User) -> Result<(), (&'static str, CommandError)> {
         let (commands, has_keys): (&[&str], bool) = match self {
             Need::Console => return Ok(()),
             Need::Figures => (&["info"], true),
@@ -87,8 +89,11 @@ impl Need {
             Need::Backup => (&["sync"], user.may_use_all(KeyUse::READ)),
             Need::Admin => (&["acl|setuser"], true),
         };
-        commands.iter().try_for_each(|command| permit_named(user, command.as_bytes()))?;
-        if has_keys { Ok(()) } else { Err(forbidden_key()) }
+        commands
+            .iter()
+            .try_for_each(|command| permit_named(user, command.as_bytes()))
+            .map_err(|error| ("command", error))?;
+        if has_keys { Ok(()) } else { Err(("key", forbidden_key())) }
     }
 }
 
@@ -178,9 +183,8 @@ pub async fn permit(
             return response;
         }
         Ok(()) => return next.run(request).await,
-        Err(error) => {
+        Err((reason, error)) => {
             access.log_refusal(format!("{actor} was refused at the admin port: {}", error.message));
-            let reason = if error.message == forbidden_key().message { "key" } else { "command" };
             let denied = Denied {
                 reason,
                 context: "http",

@@ -3,6 +3,7 @@
 use crate::admin::http::budget::Room;
 use crate::admin::http::response::{bad, problem};
 use crate::admin::state::Admin;
+use crate::api::entry::NO_SUCH_KEY;
 use crate::command::reply_bytes;
 use crate::reactor::NOT_BEGUN;
 use axum::Json;
@@ -34,7 +35,7 @@ pub fn message_of(admin: &Admin, refusal: &Refusal) -> String {
 }
 
 pub fn no_such_key() -> Response {
-    (StatusCode::NOT_FOUND, "no such key\n").into_response()
+    (StatusCode::NOT_FOUND, NO_SUCH_KEY).into_response()
 }
 
 /// Whether a request that is read now may have waited. A client that asked while the node was paused may have given up, and

@@ -116,7 +116,7 @@ impl Address {
         })
     }
     pub fn failure(&self, error: &io::Error) -> String {
-        let why = match (error.kind(), error.get_ref().and_then(|inner| inner.downcast_ref())) {
+        let why = match (error.kind(), tls_error_in(error)) {
             (_, Some(error)) => tls::cause_of(error),
             (ErrorKind::WouldBlock | ErrorKind::TimedOut, _) => "it does not answer in time".into(),
             _ if is_closed(error) => "it has closed the connection".into(),
@@ -124,6 +124,21 @@ impl Address {
         };
         format!("the source {self}: {why}")
     }
+
+    /// The same before the first reply, with a hint where the scheme may be the wrong one.
+    pub fn first_failure(&self, error: &io::Error) -> String {
+        let hint = match (error.kind(), &self.tls) {
+            (ErrorKind::ConnectionRefused, _) | (ErrorKind::WouldBlock | ErrorKind::TimedOut, None) => "",
+            _ if tls_error_in(error).is_some_and(tls::is_about_certificates) => "",
+            (_, None) => "; if it speaks TLS, use rediss://",
+            (_, Some(_)) => "; if it does not speak TLS, use redis://",
+        };
+        self.failure(error) + hint
+    }
+}
+
+fn tls_error_in(error: &io::Error) -> Option<&rustls::Error> {
+    error.get_ref()?.downcast_ref()
 }
 
 pub trait Socket: Read + Write + Send {}

@@ -1,6 +1,7 @@
 //! A blocking connection to a Redis that pipelines commands. They only read, so it sends them again if it finds its socket closed.
 
 use super::address::{Address, SILENT_MAX, Socket, is_closed};
+use super::error_reply::{Cause, ErrorReply};
 use bytes::Bytes;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
@@ -19,8 +20,7 @@ pub enum Reply {
     Integer(i64),
     /// A bulk string or a simple one.
     Text(Bytes),
-    /// Without control characters.
-    Error(String),
+    Error(ErrorReply),
     Array(Vec<Reply>),
 }
 
@@ -38,9 +38,9 @@ impl Reply {
         let mut lines = self.text().split(|byte| *byte == b'\n').filter_map(|line| str::from_utf8(line).ok());
         lines.find_map(|line| line.trim_end().strip_prefix(name)?.strip_prefix(':'))
     }
-    /// Whether it is an error with these words. Kvrocks puts others in front of Redis's codes.
-    pub fn says(&self, words: &str) -> bool {
-        matches!(self, Reply::Error(text) if text.contains(words))
+    /// Whether it is an error with this cause.
+    pub fn fails_as(&self, cause: Cause) -> bool {
+        matches!(self, Reply::Error(error) if error.cause == cause)
     }
     /// Its items; none unless it is an array.
     pub fn items(&self) -> &[Reply] {
@@ -52,11 +52,11 @@ impl Reply {
     }
     /// Why a key cannot be read, if this is not the reply that was expected. It is the same for all keys with that cause.
     pub fn refusal(&self) -> String {
-        let Reply::Error(text) = self else { return "the source gives an unexpected reply".into() };
-        match text.split(' ').next() {
-            Some("MOVED" | "ASK") => "its slot is being moved at the source".into(),
-            _ if self.says("WRONGTYPE") => "it changed its type while it was read".into(),
-            _ => format!("the source answers {text}"),
+        let Reply::Error(error) = self else { return "the source gives an unexpected reply".into() };
+        match error.cause {
+            Cause::Redirected { .. } => "its slot is being moved at the source".into(),
+            Cause::WrongType => "it changed its type while it was read".into(),
+            _ => format!("the source answers {error}"),
         }
     }
 }
@@ -87,16 +87,24 @@ pub fn write_command(
     })
 }
 
+/// Why a connection was not opened.
+pub enum OpenError {
+    /// The server refuses the login. It may take a connection without one.
+    Login(String),
+    /// Another login would not help.
+    Other(String),
+}
+
+impl From<OpenError> for String {
+    fn from((OpenError::Login(why) | OpenError::Other(why)): OpenError) -> String {
+        why
+    }
+}
+
 impl Connection {
-    pub fn open(address: &Address) -> Result<Connection, String> {
-        let hint = |why: String| match (why.contains("certificate") || why.contains("refused"), &address.tls)
-        {
-            (true, _) => why,
-            (false, None) if why.contains("in time") => why,
-            (false, None) => why + "; if it speaks TLS, use rediss://",
-            (false, Some(_)) => why + "; if it does not speak TLS, use redis://",
-        };
-        let socket = address.connect().map_err(|error| hint(address.failure(&error)))?;
+    pub fn open(address: &Address) -> Result<Connection, OpenError> {
+        let unreached = |error| OpenError::Other(address.first_failure(&error));
+        let socket = address.connect().map_err(unreached)?;
         let wire = Some(Wire { socket: BufReader::with_capacity(64 << 10, socket), line: Vec::new() });
         let mut connection = Connection {
             address: address.clone(),
@@ -110,20 +118,22 @@ impl Connection {
         }
         connection.push(["PING"]);
         // A user may lack the right to PING. Another error of AUTH could repeat the password, so none is shown.
-        match &connection.exchange().map_err(|error| hint(address.failure(&error)))?[..] {
-            [Reply::Error(why), _]
-                if why.contains("without any password") || why.contains("no password is set") =>
-            {
-                return Err(format!("the source {address} has no password: give none"));
+        match &connection.exchange().map_err(unreached)?[..] {
+            [auth, _] if auth.fails_as(Cause::LoginNotNeeded) => {
+                return Err(OpenError::Login(format!("the source {address} has no password: give none")));
             }
             [Reply::Error(_), _] => {
-                return Err(format!("the source {address} refuses the user or the password"));
+                return Err(OpenError::Login(format!(
+                    "the source {address} refuses the user or the password"
+                )));
             }
-            [Reply::Error(why)] if why.starts_with("NOAUTH") => {
-                return Err(format!("the source {address} wants a password: give --source-password-file"));
+            [ping] if ping.fails_as(Cause::LoginNeeded) => {
+                return Err(OpenError::Other(format!(
+                    "the source {address} wants a password: give --source-password-file"
+                )));
             }
-            [.., Reply::Error(why)] if !why.starts_with("NOPERM") => {
-                return Err(format!("the source {address} answers {why}"));
+            [.., Reply::Error(error)] if error.cause != Cause::Forbidden => {
+                return Err(OpenError::Other(format!("the source {address} answers {error}")));
             }
             _ => {}
         }
@@ -131,12 +141,13 @@ impl Connection {
         if address.database > 0 {
             connection.push(["SELECT", &address.database.to_string()]);
         }
-        let mut replies = connection.exchange().map_err(|error| address.failure(&error))?;
+        let mut replies = connection.exchange().map_err(|error| OpenError::Other(address.failure(&error)))?;
         connection.info = replies.remove(0);
         match replies.pop() {
-            Some(Reply::Error(why)) if !connection.is_sentinel() => {
-                Err(format!("the source {address} refuses database {}: {why}", address.database))
-            }
+            Some(Reply::Error(why)) if !connection.is_sentinel() => Err(OpenError::Other(format!(
+                "the source {address} refuses database {}: {why}",
+                address.database
+            ))),
             _ => Ok(connection),
         }
     }
@@ -168,7 +179,7 @@ impl Connection {
             Err(error) if is_closed(&error) => was_open.then(|| self.address.failure(&error)),
             replies => return replies.map_err(|error| self.address.failure(&error)),
         };
-        let new = Connection::open(&self.address).map_err(|why| closed.unwrap_or(why))?;
+        let new = Connection::open(&self.address).map_err(|why| closed.unwrap_or(why.into()))?;
         // A cursor means something else to another process.
         if new.run_id() != self.run_id() {
             return Err(format!("the source {} has restarted", self.address));
@@ -223,7 +234,7 @@ impl Wire {
         while began.elapsed() < SILENT_MAX {
             self.send(commands)?;
             let replies: Vec<Reply> = (0..count).map(|_| self.read(0)).collect::<Result<_, _>>()?;
-            if !replies.iter().any(|reply| matches!(reply, Reply::Error(why) if why.starts_with("BUSY "))) {
+            if !replies.iter().any(|reply| reply.fails_as(Cause::Busy)) {
                 return Ok(replies);
             }
             std::thread::sleep(BUSY_PAUSE);
@@ -271,7 +282,7 @@ impl Wire {
     fn read_rest(&mut self, depth: u32) -> io::Result<Reply> {
         Ok(match self.line[0] {
             b'+' => Reply::Text(Bytes::copy_from_slice(self.text())),
-            b'-' => Reply::Error(String::from_utf8_lossy(self.text()).replace(char::is_control, " ")),
+            b'-' => Reply::Error(ErrorReply::parse(self.text())),
             b':' => Reply::Integer(self.number()?),
             b'_' => Reply::Nil,
             b'$' | b'*' if self.number()? < 0 => Reply::Nil,

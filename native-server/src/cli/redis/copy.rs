@@ -3,6 +3,7 @@
 
 use super::connection::Reply;
 use super::elements::{PAGE_BYTES, Pages};
+use super::error_reply::Cause;
 use super::groups;
 use super::large_keys::LARGE_BYTES;
 use super::progress::Progress;
@@ -104,7 +105,7 @@ impl Copy<'_> {
                 (Reply::Integer(length), Ok(Some(expires_at_ms))) => {
                     strings.push((Found { key, expires_at_ms }, *length as usize));
                 }
-                (reply, Ok(Some(expires_at_ms))) if reply.says("WRONGTYPE") => {
+                (reply, Ok(Some(expires_at_ms))) if reply.fails_as(Cause::WrongType) => {
                     others.push(Found { key, expires_at_ms });
                 }
                 (other, _) => self.leave_out(&key, &other.refusal()),

@@ -1,6 +1,7 @@
 //! Asks the source when the fields of a hash expire.
 
 use super::connection::{Connection, Reply};
+use super::error_reply::Cause;
 use super::server::{SKEW_MS_MAX, is_expiring};
 
 /// How a source is asked.
@@ -19,8 +20,9 @@ impl FieldExpiry {
         connection.push(["HPTTL"]);
         connection.push(["HPEXPIRETIME"]);
         let replies = connection.replies()?;
-        let is_absolute = has_cluster_time && replies[1].says("wrong number");
-        let is_known = is_absolute || replies[0].says("wrong number") || replies[0].says("NOPERM");
+        let is_absolute = has_cluster_time && replies[1].fails_as(Cause::WrongArity);
+        let is_known =
+            is_absolute || replies[0].fails_as(Cause::WrongArity) || replies[0].fails_as(Cause::Forbidden);
         Ok(FieldExpiry { is_used: is_known, is_known, is_absolute })
     }
     /// Asks whether any field has an expiry now.

@@ -1,7 +1,8 @@
 //! Finds the masters behind an address: by asking a Sentinel, by a cluster's lists, or by its redirections.
 
 use super::address::{Address, Endpoint};
-use super::connection::{Connection, Reply};
+use super::connection::{Connection, OpenError, Reply};
+use super::error_reply::Cause;
 use kvorum_core::ring::slot_of;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -12,7 +13,7 @@ pub const SLOT_COUNT: usize = 16_384;
 pub fn connect(address: &Address) -> Result<Connection, String> {
     // The password is the master's, and Sentinels often have none.
     let mut connection = Connection::open(address).or_else(|why| {
-        let is_refused = why.contains("password") && !address.login.is_empty();
+        let is_refused = matches!(why, OpenError::Login(_));
         let anonymous =
             is_refused.then(|| Connection::open(&Address { login: Vec::new(), ..address.clone() }));
         anonymous.and_then(Result::ok).filter(Connection::is_sentinel).ok_or(why)
@@ -32,7 +33,7 @@ pub fn connect(address: &Address) -> Result<Connection, String> {
         [master] => {
             let master =
                 address.of_member(&(field(master, "ip"), field(master, "port").parse().unwrap_or(0)));
-            Connection::open(&master).map_err(|why| {
+            Connection::open(&master).map_err(String::from).map_err(|why| {
                 format!("{why}. The Sentinel {address} names this master; you can also give its address")
             })
         }
@@ -136,9 +137,9 @@ pub fn redirections(
     keys.values().for_each(|key| connection.push(["TYPE", key]));
     let replies = connection.replies()?;
     let redirection = |(slot, reply)| {
-        let Reply::Error(text) = reply else { return None };
-        let [code @ ("MOVED" | "ASK"), _, to] = text.split(' ').collect::<Vec<_>>()[..] else { return None };
-        Some(Redirection { slot, to: endpoint_in(to, &connection.address)?, is_owner: code == "MOVED" })
+        let Reply::Error(error) = reply else { return None };
+        let Cause::Redirected { to, is_owner } = error.cause else { return None };
+        Some(Redirection { slot, to: endpoint_in(&to, &connection.address)?, is_owner })
     };
     Ok(keys.into_keys().zip(replies).filter_map(redirection).collect())
 }

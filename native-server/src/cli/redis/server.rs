@@ -1,6 +1,7 @@
 //! One server of the source: what it says of itself, and the scan of its keys.
 
 use super::connection::{Connection, Reply};
+use super::error_reply::Cause;
 use super::field_expiry::FieldExpiry;
 use super::warn;
 use crate::cli::loading::{Target, keys};
@@ -112,10 +113,10 @@ impl Server {
 
 /// `described` is its reply to `COMMAND INFO` about a command that only Kvorum has.
 fn is_kvorum(connection: &mut Connection, described: &Reply) -> Result<bool, String> {
-    if connection.info.says("NOPERM") && described.says("NOPERM") {
+    if connection.info.fails_as(Cause::Forbidden) && described.fails_as(Cause::Forbidden) {
         // A Redis says that a command is unknown before it looks at the rights.
         let reply = connection.ask(["KV.EXPLAIN"])?;
-        return Ok(reply.says("NOPERM") || reply.says("wrong number of arguments"));
+        return Ok(reply.fails_as(Cause::Forbidden) || reply.fails_as(Cause::WrongArity));
     }
     Ok(connection.info.line("kvorum_version").is_some()
         || described.items().first().is_some_and(|command| *command != Reply::Nil))

@@ -51,6 +51,21 @@ pub fn config(options: &RedisOptions) -> Result<Arc<ClientConfig>, String> {
     Ok(Arc::new(config.with_client_cert_resolver(Arc::new(identity))))
 }
 
+/// Whether a handshake has failed over a certificate, so that both sides do speak TLS.
+pub fn is_about_certificates(error: &Error) -> bool {
+    use AlertDescription::{
+        BadCertificate, CertificateExpired, CertificateRequired, HandshakeFailure, UnknownCA,
+    };
+    matches!(
+        error,
+        Error::InvalidCertificate(_)
+            | Error::NoCertificatesPresented
+            | Error::AlertReceived(
+                BadCertificate | CertificateExpired | CertificateRequired | HandshakeFailure | UnknownCA
+            )
+    )
+}
+
 /// Why a handshake has failed, with the way out.
 pub fn cause_of(error: &Error) -> String {
     use AlertDescription as Alert;
@@ -80,7 +95,7 @@ pub fn cause_of(error: &Error) -> String {
         Why::InvalidPurpose | Why::InvalidPurposeContext { .. } => {
             "its extended key usage lacks serverAuth".into()
         }
-        Why::Other(other) if other.to_string() == "CaUsedAsEndEntity" => {
+        Why::Other(other) if other.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) => {
             "it is self-signed or that of an authority".into()
         }
         _ => pem::cause_of(error.clone()),

@@ -5,6 +5,7 @@
 use super::address::Address;
 use super::backlog::Backlog;
 use super::connection::{Connection, Reply, Wire};
+use super::error_reply::Cause;
 use super::server::{Scan, Server};
 use super::source::Source;
 use bytes::Bytes;
@@ -191,7 +192,7 @@ fn subscribe(server: &mut Server, pattern: &[u8]) -> Result<Wire, String> {
             server.connection.address
         )
     };
-    if server.is_kvorum && connection.ask(["LLEN", ""])?.says("NOAPSAFE") {
+    if server.is_kvorum && connection.ask(["LLEN", ""])?.fails_as(Cause::NotStrong) {
         return Err(cannot("this keyspace is not strong"));
     }
     let prefix = pattern.split(|byte| b"*?[\\".contains(byte)).next().unwrap_or_default();

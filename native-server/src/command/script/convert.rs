@@ -12,7 +12,6 @@ use std::borrow::Cow;
 const DEPTH_MAX: usize = 100;
 /// Most bytes of what a script returns.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
-pub const ANSWER_TOO_LONG: &str = "the answer of the script is too long";
 /// Lua writes a number with so many digits.
 const DIGIT_COUNT: usize = 14;
 
@@ -101,15 +100,17 @@ fn push_field(frame: &Frame, name: &str, push: impl FnOnce() -> Result) -> Resul
     frame.set_field()
 }
 
-/// What a script returns that has chosen `protocol`.
-pub fn answer_of(value: LuaValue<'_>, protocol: Protocol) -> Result<Value> {
-    AnswerBuilder { protocol, room_bytes: ANSWER_BYTES_MAX }.value(value, DEPTH_MAX)
+/// What a script returns that has chosen `protocol`; `None` if that is too large.
+pub fn answer_of(value: LuaValue<'_>, protocol: Protocol) -> Result<Option<Value>> {
+    let mut builder = AnswerBuilder { protocol, bytes: 0 };
+    let answer = builder.value(value, DEPTH_MAX);
+    if builder.bytes > ANSWER_BYTES_MAX { Ok(None) } else { answer.map(Some) }
 }
 
 struct AnswerBuilder {
     protocol: Protocol,
-    /// How many bytes more the answer may have. A table may name one text many times.
-    room_bytes: usize,
+    /// The size of the answer so far. A table may name one text many times.
+    bytes: usize,
 }
 
 fn field<T>(
@@ -142,8 +143,8 @@ fn before_nul(mut text: Vec<u8>) -> Vec<u8> {
 
 impl AnswerBuilder {
     fn take_room(&mut self, bytes: usize) -> Result {
-        self.room_bytes = self.room_bytes.checked_sub(bytes).ok_or(ANSWER_TOO_LONG)?;
-        count_work(bytes)
+        self.bytes += bytes;
+        if self.bytes > ANSWER_BYTES_MAX { Err("the answer is too large".into()) } else { count_work(bytes) }
     }
 
     fn text(&mut self, text: &[u8]) -> Result<Vec<u8>> {

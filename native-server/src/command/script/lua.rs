@@ -5,7 +5,7 @@
 
 use super::Script;
 use super::commands::Commands;
-use super::convert::{ANSWER_TOO_LONG, answer_of, problem_of};
+use super::convert::{answer_of, problem_of};
 use super::library;
 use super::limits::{MEMORY_MAX, count_work, in_time, limited};
 use super::stack::{self, Error, Frame, State, Value as LuaValue, has_run_out};
@@ -55,8 +55,9 @@ pub struct Limits {
 /// Whether a text is a script, else what is wrong with it. No time limit reaches into the compiler.
 pub fn check(script: &Script) -> Result<(), String> {
     let limits = Limits { time: Duration::from_secs(3_600), memory_bytes: MEMORY_MAX };
-    let compile =
-        |frame: &Frame, compiled: &mut Compiled| compiled.number_of(frame, script).map(|_| Value::Nothing);
+    let compile = |frame: &Frame, compiled: &mut Compiled| {
+        compiled.number_of(frame, script).map(|_| Some(Value::Nothing))
+    };
     match with_machine(limits, &mut |_, _| Response::Null, compile) {
         Ok(Value::Error(text)) => Err(String::from_utf8_lossy(&text).into_owned()),
         Ok(_) => Ok(()),
@@ -92,17 +93,18 @@ fn push_list(frame: &Frame, texts: &[Bytes]) -> stack::Result {
     })
 }
 
+/// `work` returns `None` if its answer is too large.
 fn with_machine(
     limits: Limits,
     call: &mut Commands<'_>,
-    work: impl FnOnce(&Frame, &mut Compiled) -> stack::Result<Value>,
+    work: impl FnOnce(&Frame, &mut Compiled) -> stack::Result<Option<Value>>,
 ) -> Result<Value, Stop> {
     MACHINE.with_borrow_mut(|place| {
         let Machine { state, compiled } = place.get_or_insert_with(Machine::new);
         let work = |frame: &Frame| match work(frame, compiled) {
             Ok(answer) => answer,
-            Err(Error::Message(text)) => problem_of(LuaValue::String(text.as_bytes())),
-            Err(Error::Pushed) => frame.pop(problem_of),
+            Err(Error::Message(text)) => Some(problem_of(LuaValue::String(text.as_bytes()))),
+            Err(Error::Pushed) => Some(frame.pop(problem_of)),
         };
         let (answer, is_late) = limited(limits.time, || state.enter(limits.memory_bytes, call, work));
         // `glue.lua` sets all up anew for each run, so only the memory is a reason to drop a state.
@@ -112,8 +114,7 @@ fn with_machine(
         match answer {
             _ if is_late => Err(Stop::TooLong),
             _ if has_run_out() => Err(Stop::OutOfMemory),
-            Value::Error(text) if text.ends_with(ANSWER_TOO_LONG.as_bytes()) => Err(Stop::TooLarge),
-            answer => Ok(answer),
+            answer => answer.ok_or(Stop::TooLarge),
         }
     })
 }

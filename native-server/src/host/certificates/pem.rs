@@ -101,16 +101,16 @@ pub fn cause_of(error: Error) -> String {
             "its extended key usage lacks serverAuth or clientAuth; a node needs both".into()
         }
         // rustls has no variants for these.
-        Why::Other(other) => match other.to_string().as_str() {
-            "CaUsedAsEndEntity" => {
+        Why::Other(other) => match other.0.downcast_ref() {
+            Some(webpki::Error::CaUsedAsEndEntity) => {
                 "it is self-signed or that of an authority (CA:TRUE): a node needs a certificate that an authority has signed".into()
             }
-            "NameConstraintViolation" => {
+            Some(webpki::Error::NameConstraintViolation) => {
                 "its authority's name constraints forbid one of its names; --peer-name replaces node.kvorum".into()
             }
-            "UnsupportedCertVersion" => "it is of X.509 version 1, which has no extensions".into(),
-            "EndEntityUsedAsCa" => "its issuer is no authority: that needs basicConstraints CA:TRUE".into(),
-            other => other.into(),
+            Some(webpki::Error::UnsupportedCertVersion) => "it is of X.509 version 1, which has no extensions".into(),
+            Some(webpki::Error::EndEntityUsedAsCa) => "its issuer is no authority: that needs basicConstraints CA:TRUE".into(),
+            _ => other.to_string(),
         },
         other => other.to_string(),
     }

@@ -355,7 +355,7 @@ fn patterns_mean_what_they_mean_in_lua() {
             frame.push_argument(0)?;
             frame.push(LuaValue::String(text.as_bytes()))?;
             frame.call(1, 1)?;
-            frame.pop(|value| answer_of(value, Protocol::V2))
+            frame.pop(|value| answer_of(value, Protocol::V2).map(Option::unwrap))
         });
         let Ok(Value::Bulk(wanted)) = wanted else { panic!("{wanted:?}") };
         let wanted = String::from_utf8(wanted).unwrap();
