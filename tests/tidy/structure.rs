@@ -94,24 +94,24 @@ impl Folder {
 }
 
 /// A file of product code.
-struct Source {
-    file: String,
-    text: String,
+pub struct Source {
+    pub file: String,
+    pub text: String,
 }
 
 /// A path from the root of a crate. Its first name is the crate's folder.
 type ItemPath<'a> = Vec<&'a str>;
 
 /// A word, `::`, `->` or any other single character.
-struct Token<'a> {
-    text: &'a str,
-    line: usize,
+pub struct Token<'a> {
+    pub text: &'a str,
+    pub line: usize,
     /// The token's indentation, if it is the first of its line.
     indentation: Option<usize>,
 }
 
 /// Reads the product's Rust files, without test files and without modules under `#[cfg(test)]`.
-fn product_sources() -> Vec<Source> {
+pub fn product_sources() -> Vec<Source> {
     let is_product = |file: &String| {
         ["core/", "native-server/", "wasm/"].iter().any(|folder| file.starts_with(folder))
             && file.contains("/src/")
@@ -156,7 +156,7 @@ fn is_word_character(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 
-fn tokens(text: &str) -> Vec<Token<'_>> {
+pub fn tokens(text: &str) -> Vec<Token<'_>> {
     let mut tokens = Vec::new();
     for (line, code) in code_lines(text) {
         let mut rest = code.trim_start();
@@ -174,7 +174,7 @@ fn tokens(text: &str) -> Vec<Token<'_>> {
     tokens
 }
 
-fn text_at<'a>(tokens: &[Token<'a>], at: usize) -> &'a str {
+pub fn text_at<'a>(tokens: &[Token<'a>], at: usize) -> &'a str {
     tokens.get(at).map_or("", |token| token.text)
 }
 
@@ -398,7 +398,7 @@ fn the_methods_of_a_type_stand_in_at_most_two_files() {
 }
 
 /// Makes up files under `core/src`.
-fn made_up(files: &[(&str, &str)]) -> Vec<Source> {
+pub fn made_up(files: &[(&str, &str)]) -> Vec<Source> {
     let source =
         |(file, text): &(&str, &str)| Source { file: format!("core/src/{file}"), text: text.to_string() };
     without_test_modules(files.iter().map(source).collect())
@@ -412,7 +412,7 @@ fn layer_problems_with(file: &str, text: &str) -> Vec<String> {
 }
 
 #[track_caller]
-fn assert_one_problem(problems: &[String], words: &str) {
+pub fn assert_one_problem(problems: &[String], words: &str) {
     assert!(matches!(problems, [problem] if problem.contains(words)), "expected `{words}` in {problems:?}");
 }
 
@@ -457,6 +457,32 @@ fn layers_may_follow_the_order_of_declaration_and_must_exist() {
     let sources = made_up(&[("a/mod.rs", "pub mod y;\nmod x;"), ("a/x.rs", ""), ("a/y.rs", "use super::x;")]);
     assert_one_problem(&layer_problems(&Folder::new("core/src/a", AS_DECLARED), &sources), "`y` imports `x`");
     assert_one_problem(&layer_problems(&Folder::new("core/src/a", "x y z"), &sources), "there is no `z`");
+}
+
+/// Checks the real row of a folder of the server, and returns the problems of one made-up file.
+fn server_problems_with(folder: &str, file: &str, text: &str) -> Vec<String> {
+    let row = FOLDERS.iter().find(|row| row.path == folder).expect("the folder has a row");
+    let mut sources = product_sources();
+    sources.push(Source { file: format!("{folder}/{file}"), text: text.into() });
+    layer_problems(row, &sources)
+}
+
+#[test]
+fn the_server_imports_downward_and_its_command_line_knows_no_running_node() {
+    for (folder, file, text, words) in [
+        ("native-server/src", "api/x.rs", "use crate::admin::Hub;", "`api` imports `admin`"),
+        ("native-server/src", "loose.rs", "", "`loose` is in no layer"),
+        ("native-server/src/admin", "http/x.rs", "use crate::admin::keys::kv;", "`http` imports `keys`"),
+        ("native-server/src/cli", "redis/x.rs", "use crate::admin::Hub;", "must not know `crate::admin`"),
+        (
+            "native-server/src/cli",
+            "config/x.rs",
+            "use crate::{reactor::Shared};",
+            "must not know `crate::reactor`",
+        ),
+    ] {
+        assert_one_problem(&server_problems_with(folder, file, text), words);
+    }
 }
 
 /// A made-up type with methods in two files.
