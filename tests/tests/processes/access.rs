@@ -1,5 +1,6 @@
 //! Who may use a node: passwords, certificates, and what those hear who have neither.
 
+use kvorum_tests::cluster::Status;
 use kvorum_tests::http::{self, WebSocket};
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address, kvorum};
 use kvorum_tests::resp::{Client, Reply};
@@ -205,6 +206,17 @@ fn stock_clients_speak_tls_and_strangers_hear_why_not() {
         let said = status(&nodes);
         let count = said.lines().filter(|line| line.starts_with('n') && line.contains(" up ")).count();
         if count == 3 { Ok(()) } else { Err(said) }
+    });
+    // A cluster client knows only the nodes that serve slots.
+    until_sparing(PATIENCE, "each node has got its partitions", || {
+        nodes.iter().try_for_each(|node| {
+            let admin = node.admin.to_string();
+            let told =
+                kvorum(&["status", "--json", "--admin", &admin, "--certs", &ours, "--password-file", &file]);
+            let status: Status = serde_json::from_slice(&told.stdout).map_err(|_| complaint(&told))?;
+            let leader_count = status.nodes.iter().filter(|node| node.primaries > 0).count();
+            (leader_count == 3 && status.moving == 0).then_some(()).ok_or(format!("{status:?}"))
+        })
     });
 
     let ca = format!("{ours}/ca.crt");
