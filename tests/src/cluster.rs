@@ -232,3 +232,11 @@ impl IndexMut<usize> for Cluster {
         &mut self.nodes[index]
     }
 }
+
+/// The flags of a small cluster that acts as one Redis.
+pub const REDIS_MODE: [&str; 6] = ["--partitions", "64", "--memory", "64M", "--mode", "redis"];
+
+/// Starts a cluster with 64 partitions.
+pub fn start(count: usize, flags: &[&str]) -> Cluster {
+    Cluster::start(count, &[&["--partitions", "64"], flags].concat())
+}

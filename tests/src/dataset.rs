@@ -63,3 +63,20 @@ fn in_batches(node: &Node, numbers: Range<u64>, push: impl Fn(&mut Client, u64) 
         });
     }
 }
+
+/// The number, followed by bytes that depend on it and do not compress.
+pub fn bytes_of(number: u64, length: usize) -> Vec<u8> {
+    let mut random = Random::named(number, "value");
+    let words = std::iter::once(number).chain(std::iter::repeat_with(|| random.next_u64()));
+    words.flat_map(u64::to_le_bytes).take(length).collect()
+}
+
+/// Bytes that do not compress, so that they take their full size on disk.
+pub fn noise(index: usize, bytes: usize) -> Vec<u8> {
+    let mut state = index as u64 + 1;
+    let step = |_| {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (state >> 56) as u8
+    };
+    (0..bytes).map(step).collect()
+}

@@ -31,3 +31,16 @@ pub fn until_all(node: &Node, database: u8, count: usize, command: &[&str], want
         },
     );
 }
+
+/// How many keys [`set`] writes and [`expect`] reads.
+pub const KEYS: usize = 200;
+
+/// Sets all of them, in databases 0 and 1.
+pub fn set(node: &Node, value: &str) {
+    (0..2).for_each(|database| until_all(node, database, KEYS, &["SET", value], &Reply::ok()));
+}
+
+/// Waits until all of them have this value, in databases 0 and 1.
+pub fn expect(node: &Node, value: &Reply) {
+    (0..2).for_each(|database| until_all(node, database, KEYS, &["GET"], value));
+}

@@ -250,3 +250,21 @@ pub fn peak_mib(pid: u32) -> u64 {
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB"));
     peak.and_then(|kib| kib.parse::<u64>().ok()).expect("Linux tells it") >> 10
 }
+
+/// Gives the node a password file of its own, in place of all its flags.
+pub fn set_password(node: &mut Node, password: &str) -> String {
+    let file = node.data.with_extension("password").display().to_string();
+    std::fs::write(&file, password).unwrap();
+    node.flags = ["--partitions", "64", "--password-file", &file].map(String::from).into();
+    file
+}
+
+/// Returns the addresses for the clients of three nodes, with all ports between them free.
+pub fn three_addresses() -> [SocketAddr; 3] {
+    loop {
+        let all: Vec<SocketAddr> = (0..23).map(|_| free_address()).collect();
+        if all.is_sorted_by(|one, next| one.port() + 1 == next.port()) {
+            return [all[0], all[10], all[20]];
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! Who may use a node: passwords, certificates, and what those hear who have neither.
 
 use kvorum_tests::cluster::Status;
+use kvorum_tests::command_line::certificates;
 use kvorum_tests::http::{self, WebSocket};
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address, kvorum};
 use kvorum_tests::resp::{Client, Reply};
@@ -12,8 +13,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use super::clocks::faketime;
-use super::stock_clients::{root, run};
+use kvorum_tests::clocks::faketime;
+use kvorum_tests::programs::{root, run};
 
 const PASSWORD: &str = "correct horse: battery";
 
@@ -160,19 +161,6 @@ fn an_error_does_not_repeat_the_password_in_an_address() {
         Command::new(binary()).args(["status", "-h"]).env("KVORUM_ADMIN", "http://a:s3cret@b").output();
     let help = String::from_utf8(help.unwrap().stdout).unwrap();
     assert!(help.contains("KVORUM_ADMIN") && !help.contains("s3cret"), "{help}");
-}
-
-/// The certificates of an authority for one node.
-pub fn certificates(root: &Path, authority: &str, name: &str) -> String {
-    let (certs, out) = (root.join(authority), root.join(format!("{authority}-{name}")));
-    let (certs, out) = (certs.display().to_string(), out.display().to_string());
-    if !Path::new(&certs).exists() {
-        let made = kvorum(&["cert", "ca", "--certs", &certs]);
-        assert!(made.status.success(), "{}", complaint(&made));
-    }
-    let made = kvorum(&["cert", "node", &format!("{name}.example"), "--certs", &certs, "--out", &out]);
-    assert!(made.status.success(), "{}", complaint(&made));
-    out
 }
 
 #[test]

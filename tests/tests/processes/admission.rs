@@ -1,23 +1,15 @@
 //! Who may join a cluster that has a password, and what the members log about it.
 
-use super::users::{ask, play};
-use crate::last_copies::wait_logged;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{ask, play};
 use kvorum_tests::http;
-use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum, set_password};
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-
-/// Gives the node a password file of its own, in place of all its flags.
-pub fn set_password(node: &mut Node, password: &str) -> String {
-    let file = node.data.with_extension("password").display().to_string();
-    fs::write(&file, password).unwrap();
-    node.flags = ["--partitions", "64", "--password-file", &file].map(String::from).into();
-    file
-}
 
 fn add(cluster: &mut Cluster, password: &str) -> String {
     set_password(cluster.add(&[]), password)

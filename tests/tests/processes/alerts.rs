@@ -3,10 +3,10 @@
 //! A scrape is repeated for an hour of simulated time. A failure is a real one, or other values for series that the node
 //! really has. So the test fails if a metric or a label that a rule needs is renamed.
 
-use super::stock_clients::{root, run};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::programs::{root, run};
 use kvorum_tests::wait::until;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

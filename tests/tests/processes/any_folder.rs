@@ -1,13 +1,13 @@
 //! Nodes start with old, replaced or empty data folders, and before those that know better.
 
-use super::admission::set_password;
-use super::last_copies::{KEYS, expect, lose_disk, node_command, put_back, set, start, wait_logged};
-use super::problems::{wait_no_problems, wait_problem};
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, start};
+use kvorum_tests::command_line::node_command;
+use kvorum_tests::disks::{lose_disk, put_back};
 use kvorum_tests::http;
-use kvorum_tests::keys::{for_keys, until_all};
+use kvorum_tests::keys::{KEYS, expect, for_keys, set, until_all};
 use kvorum_tests::load::{Load, Plan};
-use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum, set_password};
+use kvorum_tests::problems::{wait_logged, wait_no_problems, wait_problem};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::{until, until_true};
 use std::process::Command;

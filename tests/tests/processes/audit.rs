@@ -1,10 +1,11 @@
 //! Who did it: the log of changes, and `ACL LOG`.
 
-use crate::backup::{done, text};
-use crate::users::play;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::done;
+use kvorum_tests::conversation::play;
 use kvorum_tests::http;
 use kvorum_tests::node::PATIENCE;
+use kvorum_tests::programs::text;
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until_true;
 

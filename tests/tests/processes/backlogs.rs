@@ -6,10 +6,10 @@
 //!
 //! Tier: long
 
-use crate::queues::create_single_keyspace;
-use crate::slow_syncs::SlowSyncs;
-use crate::stock_clients::root;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::create_single_keyspace;
+use kvorum_tests::disks::SlowSyncs;
+use kvorum_tests::programs::root;
 use kvorum_tests::say;
 use std::path::PathBuf;
 use std::process::Command;

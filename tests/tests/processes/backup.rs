@@ -1,11 +1,14 @@
 //! `kvorum backup`, `kvorum backup verify` and `kvorum restore`: under load, with members down, and killed halfway.
 
-use kvorum_core::base::Random;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::{done, keyspace_settings, refused};
+use kvorum_tests::conversation::{ask_until_done, play};
+use kvorum_tests::dataset::bytes_of;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, kvorum};
+use kvorum_tests::programs::text;
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::wait::{until, until_true};
+use kvorum_tests::wait::until_true;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -19,48 +22,10 @@ const FLAGS: [&str; 4] = ["--partitions", "64", "--memory", "8M"];
 /// Keys that each writer overwrites in turn.
 const BUSY_COUNT: u64 = 50;
 
-pub fn text(path: &Path) -> &str {
-    path.to_str().unwrap()
-}
-
-pub fn done(args: &[&str]) -> String {
-    let output = kvorum(args);
-    assert!(output.status.success(), "{args:?}: {}", complaint(&output));
-    String::from_utf8(output.stdout).unwrap()
-}
-
-pub fn refused(args: &[&str], why: &str) {
-    let output = kvorum(args);
-    assert!(output.status.code() == Some(1) && complaint(&output).contains(why), "{args:?}: {output:?}");
-}
-
-/// The columns of `kvorum keyspace list` that come before the sizes.
-pub fn keyspace_settings(url: &str) -> Vec<String> {
-    let listed = done(&["keyspace", "list", "--admin", url]);
-    let width = listed.find("KEYS ").unwrap();
-    listed.lines().map(|line| line[..width].trim_end().into()).collect()
-}
-
-/// Repeats a command until it is answered without an error.
-pub fn ask(client: &mut Client, words: &[&[u8]]) -> Reply {
-    let answered = || match client.ask_bytes(words).unwrap() {
-        Reply::Error(why) => Err(why),
-        reply => Ok(reply),
-    };
-    until(PATIENCE, "the command is done", answered).0
-}
-
 fn select(node: &Node, keyspace: usize) -> Client {
     let mut client = node.client();
-    ask(&mut client, &[b"SELECT", keyspace.to_string().as_bytes()]);
+    ask_until_done(&mut client, &[b"SELECT", keyspace.to_string().as_bytes()]);
     client
-}
-
-/// The number, followed by bytes that depend on it and do not compress.
-pub fn bytes_of(number: u64, length: usize) -> Vec<u8> {
-    let mut random = Random::named(number, "value");
-    let words = std::iter::once(number).chain(std::iter::repeat_with(|| random.next_u64()));
-    words.flat_map(u64::to_le_bytes).take(length).collect()
 }
 
 /// A new cluster of `count` nodes from a backup. All nodes start at once.
@@ -82,18 +47,18 @@ fn fill(client: &mut Client, seed: u64) -> Vec<Vec<u8>> {
     let mut keys: Vec<_> = (0..100).map(|number| bytes_of(number, 12)).collect();
     keys.extend([Vec::new(), bytes_of(0, 65_536)]);
     for (number, key) in (0..).zip(&keys) {
-        ask(client, &[b"SET", key, &bytes_of(seed + number, number as usize * 7)]);
+        ask_until_done(client, &[b"SET", key, &bytes_of(seed + number, number as usize * 7)]);
         match number % 10 {
-            3 => ask(client, &[b"DEL", key]),
-            4 => ask(client, &[b"EXPIRE", key, b"9999"]),
-            5 => ask(client, &[b"PEXPIRE", key, b"1"]),
+            3 => ask_until_done(client, &[b"DEL", key]),
+            4 => ask_until_done(client, &[b"EXPIRE", key, b"9999"]),
+            5 => ask_until_done(client, &[b"PEXPIRE", key, b"1"]),
             _ => continue,
         };
     }
     // These share a partition, which therefore takes several pages.
     for number in 0..4 {
         keys.push(format!("{{large}}{number}").into_bytes());
-        ask(client, &[b"SET", keys.last().unwrap(), &bytes_of(seed + number, 400_000)]);
+        ask_until_done(client, &[b"SET", keys.last().unwrap(), &bytes_of(seed + number, 400_000)]);
     }
     keys
 }
@@ -102,7 +67,7 @@ fn fill(client: &mut Client, seed: u64) -> Vec<Vec<u8>> {
 fn contents(node: &Node, keyspace: usize, keys: &[Vec<u8>]) -> Vec<[Reply; 2]> {
     let mut client = select(node, keyspace);
     keys.iter()
-        .map(|key| [&b"KV.GET"[..], b"PEXPIRETIME"].map(|verb| ask(&mut client, &[verb, key])))
+        .map(|key| [&b"KV.GET"[..], b"PEXPIRETIME"].map(|verb| ask_until_done(&mut client, &[verb, key])))
         .collect()
 }
 
@@ -125,17 +90,21 @@ fn a_backup_under_load_is_restored_into_five_nodes_byte_for_byte() {
     ]);
     let mut keys = [0, 1, 2].map(|keyspace| fill(&mut select(&old[0], keyspace), keyspace as u64));
     let mut client = select(&old[0], 2);
-    ask(&mut client, &[b"SET", b"cart", b"empty"]);
+    ask_until_done(&mut client, &[b"SET", b"cart", b"empty"]);
     let context = |client: &mut Client| {
-        ask(client, &[b"KV.GET", b"cart", b"WITHCONTEXT"]).field("context").unwrap().text().unwrap()
+        ask_until_done(client, &[b"KV.GET", b"cart", b"WITHCONTEXT"])
+            .field("context")
+            .unwrap()
+            .text()
+            .unwrap()
     };
     let seen = context(&mut client);
     for value in [b"milk", b"eggs"] {
-        ask(&mut client, &[b"KV.PUT", b"cart", value, b"CONTEXT", seen.as_bytes()]);
+        ask_until_done(&mut client, &[b"KV.PUT", b"cart", value, b"CONTEXT", seen.as_bytes()]);
     }
-    assert_eq!(ask(&mut client, &[b"KV.GET", b"cart"]).items().len(), 2);
+    assert_eq!(ask_until_done(&mut client, &[b"KV.GET", b"cart"]).items().len(), 2);
     keys[2].push(b"cart".into());
-    ask(&mut select(&old[0], 1), &[b"SET", b"visits", b"41"]);
+    ask_until_done(&mut select(&old[0], 1), &[b"SET", b"visits", b"41"]);
 
     // One writer for an available keyspace, and one for a strong one.
     let stop = Arc::new(AtomicBool::new(false));
@@ -146,7 +115,7 @@ fn a_backup_under_load_is_restored_into_five_nodes_byte_for_byte() {
             (select(&old[keyspace], keyspace), stop.clone(), acked[keyspace].clone());
         std::thread::spawn(move || {
             for number in (1..).take_while(|_| !stop.load(SeqCst)) {
-                ask(&mut client, &[b"SET", &busy(number), &bytes_of(number, 5_000)]);
+                ask_until_done(&mut client, &[b"SET", &busy(number), &bytes_of(number, 5_000)]);
                 acked.store(number, SeqCst);
             }
         })
@@ -181,7 +150,7 @@ fn a_backup_under_load_is_restored_into_five_nodes_byte_for_byte() {
     for (keyspace, before) in before.into_iter().enumerate() {
         let mut client = select(&new[3], keyspace);
         for last in before + 1 - BUSY_COUNT..=before {
-            let Reply::Bulk(value) = ask(&mut client, &[b"GET", &busy(last)]) else {
+            let Reply::Bulk(value) = ask_until_done(&mut client, &[b"GET", &busy(last)]) else {
                 panic!("write {last} is lost")
             };
             let number = u64::from_le_bytes(*value.first_chunk().unwrap());
@@ -191,11 +160,11 @@ fn a_backup_under_load_is_restored_into_five_nodes_byte_for_byte() {
     }
 
     // New writes build on the restored ones.
-    assert_eq!(ask(&mut select(&new[2], 1), &[b"INCR", b"visits"]), Reply::Integer(42));
+    assert_eq!(ask_until_done(&mut select(&new[2], 1), &[b"INCR", b"visits"]), Reply::Integer(42));
     let mut client = select(&new[2], 2);
     let seen = context(&mut client);
-    ask(&mut client, &[b"KV.PUT", b"cart", b"both", b"CONTEXT", seen.as_bytes()]);
-    assert_eq!(ask(&mut client, &[b"KV.GET", b"cart"]).items(), [Reply::bulk("both")]);
+    ask_until_done(&mut client, &[b"KV.PUT", b"cart", b"both", b"CONTEXT", seen.as_bytes()]);
+    assert_eq!(ask_until_done(&mut client, &[b"KV.GET", b"cart"]).items(), [Reply::bulk("both")]);
 }
 
 /// All hints of a node, as it sends them to the command.
@@ -223,8 +192,8 @@ fn a_backup_does_without_one_member_but_not_without_two() {
     until_true(PATIENCE, "n4 is down", || old.status().is_ok_and(|status| status.state_of("n4") == "down"));
     for client in &mut clients {
         for pair in keys.chunks(2) {
-            ask(client, &[b"SET", &pair[0], b"fresh"]);
-            ask(client, &[b"DEL", &pair[1]]);
+            ask_until_done(client, &[b"SET", &pair[0], b"fresh"]);
+            ask_until_done(client, &[b"DEL", &pair[1]]);
         }
     }
     let expected = [0, 1].map(|keyspace| contents(&old[0], keyspace, &keys));
@@ -272,9 +241,9 @@ fn nothing_that_is_half_done_or_damaged_is_used() {
     let keys: Vec<_> = (0..100).map(|number| bytes_of(number, 8)).collect();
     let mut client = old[0].client();
     for (number, key) in (0..).zip(&keys) {
-        ask(&mut client, &[b"SET", key, &bytes_of(number, 100_000)]);
+        ask_until_done(&mut client, &[b"SET", key, &bytes_of(number, 100_000)]);
     }
-    super::users::play(&mut client, "ACL SETUSER ann on >s3cret +ping");
+    play(&mut client, "ACL SETUSER ann on >s3cret +ping");
     let mut new = Node::new(old.root(), "new", &[]);
     let (folder, data, url) = (old.root().join("backup"), new.data.clone(), old[0].url());
     let backup = ["backup", text(&folder), "--admin", &url];
@@ -311,7 +280,7 @@ fn nothing_that_is_half_done_or_damaged_is_used() {
         new.spawn(begin);
         new.wait_ready();
         assert!(contents(&new, 0, &keys) == contents(&old[0], 0, &keys));
-        super::users::play(&mut new.client(), "AUTH ann s3cret\n PING\n GET k -> NOPERM");
+        play(&mut new.client(), "AUTH ann s3cret\n PING\n GET k -> NOPERM");
         new.kill();
     }
     assert_eq!(old.status().unwrap().nodes.len(), 1);
@@ -337,7 +306,7 @@ fn a_backup_works_over_tls_with_a_password() {
     refused(&command[..6], "--password-file");
     let said = done(&command);
     assert!(!said.contains("its admin port"), "{said}");
-    assert_eq!(ask(&mut restored(&backup, 1)[0].client(), &[b"GET", b"k"]), Reply::bulk("v"));
+    assert_eq!(ask_until_done(&mut restored(&backup, 1)[0].client(), &[b"GET", b"k"]), Reply::bulk("v"));
 }
 
 #[test]

@@ -2,10 +2,10 @@
 //!
 //! Tier: quick
 
-use crate::journals::{client, converse};
 use kvorum_core::base::MemberId;
 use kvorum_core::message::{ControlMessage, Frame, Hello, Introduction, PeerMessage, Protocols};
 use kvorum_tests::cluster::{Cluster, Status};
+use kvorum_tests::conversation::{client, converse};
 use kvorum_tests::node::{Node, PATIENCE, complaint};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::{until, until_true};

@@ -1,9 +1,8 @@
 //! Pipelines share steps and syncs whatever is in them, and keep their order.
 
-use crate::one_redis::FLAGS;
-use crate::transactions::{INCR, client, pipeline, send};
 use kvorum_core::base::Random;
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::conversation::{INCR, pipeline, send_all, strict_client};
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until_true;
@@ -33,7 +32,7 @@ fn scripts_transactions_reads_and_messages_share_syncs() {
     ] {
         let lines: Vec<String> = (0..300).flat_map(|number| lines_of(shape, number)).collect();
         let before = cluster[0].metric(SYNCS);
-        let answers = pipeline(&mut client(&cluster[1], database), &lines);
+        let answers = pipeline(&mut strict_client(&cluster[1], database), &lines);
         assert!(answers.iter().all(|answer| answer.error().is_empty()), "{shape}: {answers:?}");
         let syncs = cluster[0].metric(SYNCS) - before;
         assert!(syncs < 100.0, "300 times `{shape}` took {syncs} syncs");
@@ -73,7 +72,7 @@ fn a_pipeline_gets_the_answers_of_its_commands_one_by_one() {
         lines_of(&shapes[random.below(count as u64) as usize].replace('@', tag), number)
     };
     let lines: Vec<String> = ["FLUSHALL".into()].into_iter().chain((0..700).flat_map(draw)).collect();
-    let mut client = client(&cluster[0], "1");
+    let mut client = strict_client(&cluster[0], "1");
     for (at, (line, answer)) in lines.iter().zip(pipeline(&mut client, &lines)).enumerate() {
         assert!(pipeline(&mut client, &[line]) == [answer], "command {at}, {line:.80}");
     }
@@ -83,14 +82,14 @@ fn a_pipeline_gets_the_answers_of_its_commands_one_by_one() {
 fn messages_keep_their_order_and_follow_the_writes_before_them() {
     let cluster = Cluster::start(3, &[]);
     let (mut publisher, mut subscriber, mut reader) =
-        (client(&cluster[0], "1"), cluster[0].client(), client(&cluster[2], "1"));
+        (strict_client(&cluster[0], "1"), cluster[0].client(), strict_client(&cluster[2], "1"));
     subscriber.ask(&["SUBSCRIBE", "news"]).unwrap();
     let shapes = [
         "SET n #;PUBLISH news #",
         "EVAL redis.call('set',KEYS[1],#)redis.call('publish','news',#) 1 n",
         "MULTI;SET n #;PUBLISH news #;EXEC",
     ];
-    send(
+    send_all(
         &mut publisher,
         &(0..300).flat_map(|number| lines_of(shapes[number as usize % 3], number)).collect::<Vec<_>>(),
     );
@@ -104,11 +103,11 @@ fn messages_keep_their_order_and_follow_the_writes_before_them() {
 fn the_messages_of_a_script_go_out_although_its_client_was_disconnected() {
     let cluster = Cluster::start(2, &["--request-time", "20000"]);
     let (mut publisher, mut subscriber, mut other) =
-        (client(&cluster[0], "1"), cluster[0].client(), cluster[0].client());
+        (strict_client(&cluster[0], "1"), cluster[0].client(), cluster[0].client());
     subscriber.ask(&["SUBSCRIBE", "news"]).unwrap();
     let id = publisher.ask(&["CLIENT", "ID"]).unwrap().integer().unwrap().to_string();
     cluster[1].signal(Signal::STOP);
-    send(&mut publisher, &["EVAL redis.call('set',KEYS[1],1)redis.call('publish','news','done') 1 n"]);
+    send_all(&mut publisher, &["EVAL redis.call('set',KEYS[1],1)redis.call('publish','news','done') 1 n"]);
     until_true(PATIENCE, "the script is read", || {
         other.ask(&["CLIENT", "LIST"]).unwrap().text().unwrap().contains("cmd=eval")
     });
@@ -121,7 +120,7 @@ fn the_messages_of_a_script_go_out_although_its_client_was_disconnected() {
 
 #[test]
 fn pipelined_reads_of_any_kind_share_their_messages() {
-    let cluster = Cluster::start(3, &FLAGS);
+    let cluster = Cluster::start(3, &REDIS_MODE);
     let mut client = cluster[1].client();
     pipeline(&mut client, &["MSET a 1 b 2", &format!("SET large {}", "x".repeat(70_000))]);
     for shape in [
@@ -144,11 +143,11 @@ fn pipelined_reads_of_any_kind_share_their_messages() {
 
 #[test]
 fn the_commands_that_wait_behind_a_batch_run_although_the_connection_was_reset_on_a_quiet_machine() {
-    let cluster = Cluster::start(2, &FLAGS);
+    let cluster = Cluster::start(2, &REDIS_MODE);
     let (mut writer, mut other) = (cluster[0].client(), cluster[0].client());
     cluster[1].signal(Signal::STOP);
     for (line, listed) in [("SET n 1", "cmd=set"), ("INCR n", "cmd=incr")] {
-        send(&mut writer, &[line]);
+        send_all(&mut writer, &[line]);
         until_true(PATIENCE, "it is read", || {
             other.ask(&["CLIENT", "LIST"]).unwrap().text().unwrap().contains(listed)
         });
@@ -165,7 +164,7 @@ fn the_commands_that_wait_behind_a_batch_run_although_the_connection_was_reset_o
 
 #[test]
 fn a_lease_that_a_long_script_renews_is_never_read_as_expired_on_one_node() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let (mut holder, mut reader) = (cluster[0].client(), cluster[0].client());
     let script =
         "local renewed = redis.call('pexpire', KEYS[1], 600000) for i = 1, 5e7 do end return renewed";

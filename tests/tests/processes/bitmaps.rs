@@ -1,10 +1,12 @@
 //! Bitmaps of up to 2³² bits stay sparse on their way through exports, backups and imports.
 
-use crate::from_redis::{Redis, import};
-use crate::journals::{client, converse, restored};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::restored;
+use kvorum_tests::conversation::{client, converse};
 use kvorum_tests::http;
+use kvorum_tests::import::import;
 use kvorum_tests::node::{complaint, kvorum};
+use kvorum_tests::redis::Redis;
 use kvorum_tests::resp::{Client, Reply};
 
 const FLAGS: [&str; 2] = ["--partitions", "64"];

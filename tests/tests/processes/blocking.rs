@@ -2,41 +2,11 @@
 //!
 //! Tier: quick
 
-use crate::journals::{client, converse, shown};
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::conversation::{blocked, client, converse, next, shown, wait_blocked};
+use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
-
-fn wait_blocked(node: &Node, count: usize) {
-    let mut client = node.client();
-    until_true(PATIENCE, "so many clients are blocked", || {
-        client
-            .ask(&["INFO", "clients"])
-            .unwrap()
-            .text()
-            .unwrap()
-            .contains(&format!("blocked_clients:{count}\r\n"))
-    });
-}
-
-/// Sends commands, one on each line, without waiting for their answers.
-pub fn send(client: &mut Client, lines: &str) {
-    lines.lines().for_each(|line| client.push(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()));
-    client.flush().unwrap();
-}
-
-/// A client that has become the `count`th blocked one of its node.
-pub fn blocked(node: &Node, count: usize, commands: &str) -> Client {
-    let mut client = client(node, "1");
-    send(&mut client, commands);
-    wait_blocked(node, count);
-    client
-}
-
-pub fn next(client: &mut Client) -> String {
-    shown(&client.receive().unwrap())
-}
 
 #[test]
 fn waiters_are_woken_from_any_node_in_the_order_in_which_they_came() {

@@ -1,47 +1,19 @@
 //! Keyspaces with `--max-bytes` and `--ttl-max`.
 
-use crate::backup::{done, refused, text};
-use crate::one_redis::FLAGS;
-use crate::users::{ask, play};
-use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, PATIENCE};
-use kvorum_tests::resp::{Client, Reply};
+use kvorum_tests::caches::{KINDS, key_count, limit, present, write};
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::command_line::{done, refused};
+use kvorum_tests::conversation::{ask, play};
+use kvorum_tests::node::PATIENCE;
+use kvorum_tests::programs::text;
+use kvorum_tests::resp::Reply;
 use kvorum_tests::short_or_long;
 use kvorum_tests::wait::until_true;
-use std::ops::Range;
-
-/// Database 1 is single with the first flags, and sharded with the others.
-pub const KINDS: [&[&str]; 2] = [&FLAGS, &["--partitions", "64", "--memory", "64M", "--shards", "2"]];
-
-/// Sets limits of database 1, and returns a client of it.
-pub fn limit(node: &Node, flags: &[&str]) -> Client {
-    done(&[&["keyspace", "alter", "1", "--admin", &node.url()], flags].concat());
-    let mut client = node.client();
-    play(&mut client, "SELECT 1");
-    client
-}
-
-/// Writes keys in one pipeline, and returns the errors.
-pub fn write(client: &mut Client, keys: Range<usize>, value: &[u8], options: &[&[u8]]) -> Vec<String> {
-    keys.clone()
-        .for_each(|key| client.push(&[&[b"SET", format!("k{key}").as_bytes(), value], options].concat()));
-    client.flush().unwrap();
-    keys.map(|_| client.receive().unwrap().error().to_owned()).filter(|error| !error.is_empty()).collect()
-}
-
-pub fn present(client: &mut Client, keys: Range<usize>) -> i64 {
-    let keys: String = keys.map(|key| format!(" k{key}")).collect();
-    ask(client, &format!("EXISTS{keys}")).integer().unwrap()
-}
-
-pub fn key_count(client: &mut Client) -> usize {
-    ask(client, "DBSIZE").integer().unwrap() as usize
-}
 
 #[test]
 fn a_cache_takes_ten_times_its_size_beside_a_queue_that_loses_nothing() {
     let (size_mib, written_mib) = short_or_long((2, 20), (100, 1_024));
-    let cluster = Cluster::start(3, &FLAGS);
+    let cluster = Cluster::start(3, &REDIS_MODE);
     let mut cache = limit(&cluster[1], &["--max-bytes", &format!("{size_mib}M"), "--ttl-max", "1h"]);
     let (mut queue, mut random) = (cluster[2].client(), kvorum_core::base::Random::new(1));
     let value: Vec<u8> = (0..16 << 10).map(|_| random.next_u64() as u8).collect();
@@ -128,7 +100,7 @@ fn values_above_the_share_of_a_partition_are_kept_and_stay_within_the_size() {
 
 #[test]
 fn a_large_value_makes_all_its_room_among_tiny_keys() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let mut client = limit(&cluster[0], &["--max-bytes", "2M"]);
     (0..50).for_each(|at| drop(write(&mut client, at * 1_000..(at + 1) * 1_000, b"v", &[b"EX", b"9000"])));
     assert_eq!(write(&mut client, 0..2, &vec![1; 1_800_000], &[]).len(), 1);
@@ -137,7 +109,7 @@ fn a_large_value_makes_all_its_room_among_tiny_keys() {
 
 #[test]
 fn a_database_that_has_filled_the_disk_shrinks_when_it_becomes_a_cache() {
-    let cluster = Cluster::start(1, &[&FLAGS[..], &["--disk-max", "32M"]].concat());
+    let cluster = Cluster::start(1, &[&REDIS_MODE[..], &["--disk-max", "32M"]].concat());
     let (mut client, mut random) =
         (limit(&cluster[0], &["--max-bytes", "0"]), kvorum_core::base::Random::new(1));
     let value: Vec<u8> = (0..100_000).map(|_| random.next_u64() as u8).collect();

@@ -1,13 +1,12 @@
 //! Certificates that `openssl` has made: renewals, a change of authority, and what is said of those that cannot be used.
 
-use crate::access::certificates;
-use crate::backup::{done, refused, text};
-use crate::clocks::{faketime, make_shiftable};
-use crate::journals::converse;
-use crate::stock_clients::run;
+use kvorum_tests::clocks::{faketime, make_shiftable};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::{certificates, done, refused};
+use kvorum_tests::conversation::converse;
 use kvorum_tests::load::{Load, Plan};
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address, kvorum};
+use kvorum_tests::programs::{run, text};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
 use kvorum_tests::wait::{until, until_true};

@@ -1,11 +1,10 @@
 //! A changed setting holds once it is acknowledged, also at a node that lags or returns.
 
-use crate::backup::done;
-use crate::caches::{present, write};
-use crate::one_redis::FLAGS;
-use crate::slow_syncs::SlowSyncs;
-use crate::users::{ask, play};
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::caches::{present, write};
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::command_line::done;
+use kvorum_tests::conversation::{ask, ask_until_done, play};
+use kvorum_tests::disks::SlowSyncs;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::{Client, Reply};
@@ -46,7 +45,7 @@ fn writers(node: &Node) -> Vec<Client> {
     let writer = |number| {
         let mut client = node.client();
         play(&mut client, &format!("SELECT {number}"));
-        crate::backup::ask(&mut client, &[b"INCR", b"visits"]);
+        ask_until_done(&mut client, &[b"INCR", b"visits"]);
         client
     };
     DATABASES.map(writer).collect()
@@ -73,7 +72,7 @@ fn is_acknowledged(answer: &str) -> bool {
 
 #[test]
 fn a_node_that_returns_does_not_evict_by_a_removed_limit() {
-    let (mut cluster, disk) = start(&FLAGS);
+    let (mut cluster, disk) = start(&REDIS_MODE);
     alter(&cluster[0], &LIMITS);
     writers(&cluster[0]);
     cluster[2].kill();
@@ -85,8 +84,8 @@ fn a_node_that_returns_does_not_evict_by_a_removed_limit() {
     std::thread::scope(|scope| {
         for (number, mut client) in DATABASES.map(|number| (number.to_string(), cluster[2].client())) {
             scope.spawn(move || {
-                crate::backup::ask(&mut client, &[b"SELECT", number.as_bytes()]);
-                (0..10).for_each(|_| drop(crate::backup::ask(&mut client, &[b"INCR", b"visits"])));
+                ask_until_done(&mut client, &[b"SELECT", number.as_bytes()]);
+                (0..10).for_each(|_| drop(ask_until_done(&mut client, &[b"INCR", b"visits"])));
             });
         }
     });
@@ -97,7 +96,7 @@ fn a_node_that_returns_does_not_evict_by_a_removed_limit() {
 
 #[test]
 fn a_node_that_lags_neither_evicts_nor_leaves_out_events() {
-    let (cluster, disk) = start(&FLAGS);
+    let (cluster, disk) = start(&REDIS_MODE);
     // Its steps then need no sync, but its topology does.
     alter(&cluster[0], &[&LIMITS[..], &["--durability", "memory"]].concat());
     writers(&cluster[0]);
@@ -121,7 +120,7 @@ fn a_node_that_lags_neither_evicts_nor_leaves_out_events() {
 
 #[test]
 fn a_request_at_a_node_that_lags_brings_no_old_limit_back() {
-    let (cluster, disk) = start(&FLAGS);
+    let (cluster, disk) = start(&REDIS_MODE);
     let set = |node, query| until_true(PATIENCE, query, || is_acknowledged(&post(node, query)));
     set(&cluster[2], "number=1&bytes_max=65536");
     disk.hang();
@@ -138,7 +137,7 @@ fn a_request_at_a_node_that_lags_brings_no_old_limit_back() {
 
 #[test]
 fn a_change_is_in_doubt_while_the_only_owner_of_a_partition_lags() {
-    let (cluster, disk) = start(&[&FLAGS[..], &["--n", "1", "--r", "1", "--w", "1"]].concat());
+    let (cluster, disk) = start(&[&REDIS_MODE[..], &["--n", "1", "--r", "1", "--w", "1"]].concat());
     let (query, mut client) = ("number=1&durability=interval", cluster[0].client());
     disk.hang();
     until_true(PATIENCE, "the change is in doubt", || {

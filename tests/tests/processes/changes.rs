@@ -1,11 +1,9 @@
 //! Keyspace notifications and `CLIENT TRACKING`: a client of any node is told of each change, or it is disconnected.
 
-use crate::blocking::{next, send};
-use crate::from_redis::optional_program;
-use crate::journals::{client, converse, shown};
-use crate::stock_clients::{root, run};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{client, converse, next, send, shown};
 use kvorum_tests::node::{Node, PATIENCE, kvorum};
+use kvorum_tests::programs::{optional_program, root, run};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
 use kvorum_tests::wait::until_true;

@@ -9,8 +9,8 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use super::access::certificates;
-use super::stock_clients::{root, run};
+use kvorum_tests::command_line::certificates;
+use kvorum_tests::programs::{root, run};
 
 const MIB: usize = 1 << 20;
 const USED: &str = "kvorum_client_budget_used_bytes";

@@ -1,7 +1,7 @@
 //! Collections outside the Redis port: backups, the commands for data folders, the admin port, export and import.
 
-use super::users::{ask, play};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{ask, play};
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};

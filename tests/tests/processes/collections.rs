@@ -1,10 +1,9 @@
 //! Hashes, lists, sets, sorted sets and streams: the same answers as a real Redis, and what Kvorum adds to them.
 
-use crate::from_redis::optional_program;
-use crate::journals::{client, converse};
-use crate::stock_clients::run;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{client, converse};
 use kvorum_tests::node::PATIENCE;
+use kvorum_tests::programs::{optional_program, run};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use kvorum_tests::{say, short_or_long};

@@ -1,17 +1,13 @@
 //! The commands `kvorum get`, `put`, `del`, `import`, `export` and `status`, against real nodes.
 
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::run;
 use kvorum_tests::node::{Node, binary, complaint, free_address, kvorum};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::{say, short_or_long};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-
-/// Runs a command against a node.
-pub fn run(node: &Node, args: &[&str]) -> Output {
-    kvorum(&[args, &["--admin", &node.url()]].concat())
-}
 
 fn code(output: &Output) -> i32 {
     output.status.code().expect("it ended by itself")

@@ -3,6 +3,7 @@
 //! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{info, line_of};
 use kvorum_tests::http;
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
@@ -52,17 +53,6 @@ fn a_refused_transaction_does_nothing() {
 
     let replies = ask_all(&mut client, &["MULTI", "SET stock 2", "GET stock", "EXEC"]);
     assert_eq!(replies[3].items(), [Reply::ok(), Reply::bulk("2")]);
-}
-
-/// The lines of a text of `name:value`, as `INFO` has them.
-fn line_of(client: &mut Client, command: &[&str], name: &str) -> Option<String> {
-    let text = client.ask(command).unwrap().text().unwrap();
-    let mut lines = text.lines().filter_map(|line| line.split_once(':'));
-    lines.find(|(known, _)| *known == name).map(|(_, value)| value.to_owned())
-}
-
-pub fn info(client: &mut Client, name: &str) -> String {
-    line_of(client, &["INFO"], name).unwrap_or_else(|| panic!("INFO has no line {name}"))
 }
 
 #[test]

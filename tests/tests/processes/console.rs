@@ -1,8 +1,8 @@
 //! The page's console: a Redis connection at the admin port, and who may use it.
 
-use crate::access::certificates;
-use crate::users::play;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::certificates;
+use kvorum_tests::conversation::play;
 use kvorum_tests::http::{self, Message, WebSocket};
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::wait::until_true;

@@ -1,11 +1,11 @@
 //! Consumer groups on real nodes: waiting consumers, failures, backups and imports.
 
-use crate::blocking::{blocked, next, send};
-use crate::from_redis::{Redis, import};
-use crate::journals::{client, converse};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{blocked, client, converse, next, send};
 use kvorum_tests::http;
+use kvorum_tests::import::import;
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
+use kvorum_tests::redis::Redis;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until;
 use serde_json::{Value, json};

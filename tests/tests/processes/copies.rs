@@ -1,21 +1,11 @@
 //! Nodes that start on a copied data folder, or on one that has never joined a cluster.
 
 use kvorum_tests::cluster::{Cluster, Status};
+use kvorum_tests::disks::copy;
 use kvorum_tests::node::{Node, PATIENCE, complaint, free_address};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
-use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
-
-/// A node on other ports with a copy of the folder of `original`, which may be running.
-pub fn copy(root: &Path, original: &Node) -> Node {
-    let mut copy = Node::new(root, &original.name, &[]);
-    copy.data = root.join("copy");
-    let copied = Command::new("cp").arg("-r").args([&original.data, &copy.data]).status().unwrap();
-    assert!(copied.success());
-    copy
-}
 
 #[test]
 fn a_copy_of_a_living_nodes_folder_is_refused_and_the_original_goes_on() {

@@ -3,12 +3,12 @@
 //!
 //! Tier: long
 
-use crate::stock_clients::root;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::load::NOT_DONE;
 use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::PATIENCE;
+use kvorum_tests::programs::root;
 use kvorum_tests::resp::Reply;
 use kvorum_tests::say;
 use kvorum_tests::wait::until;

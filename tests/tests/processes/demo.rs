@@ -1,8 +1,8 @@
 //! `kvorum demo`: it starts a killed node again, and leaves nothing behind.
 
-use crate::journals::converse;
-use crate::stock_clients::{root, run};
-use kvorum_tests::node::{PATIENCE, binary, complaint, free_address, kvorum};
+use kvorum_tests::conversation::converse;
+use kvorum_tests::node::{PATIENCE, binary, complaint, kvorum, three_addresses};
+use kvorum_tests::programs::{root, run};
 use kvorum_tests::resp::Client;
 use kvorum_tests::say;
 use kvorum_tests::wait::{until, until_true};
@@ -15,16 +15,6 @@ struct Demo {
     child: Child,
     log: NamedTempFile,
     temporary: TempDir,
-}
-
-/// Returns the addresses for the clients of three nodes, with all ports between them free.
-pub fn three_addresses() -> [SocketAddr; 3] {
-    loop {
-        let all: Vec<SocketAddr> = (0..23).map(|_| free_address()).collect();
-        if all.is_sorted_by(|one, next| one.port() + 1 == next.port()) {
-            return [all[0], all[10], all[20]];
-        }
-    }
 }
 
 impl Demo {

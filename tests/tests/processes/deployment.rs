@@ -1,12 +1,11 @@
 //! The files in `deploy` and the workflow, as far as they can be checked without a kubelet, Grafana or GitHub.
 
-use crate::backup::done;
-use crate::stock_clients::{root, run};
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::http;
+use kvorum_tests::command_line::done;
 use kvorum_tests::node::{PATIENCE, binary, kvorum};
-use kvorum_tests::say;
+use kvorum_tests::programs::{root, run};
 use kvorum_tests::wait::until_true;
+use kvorum_tests::{http, say};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -1,10 +1,13 @@
 //! Joins that cannot finish do no lasting harm, and logs and status say what to do.
 
-use crate::last_copies::{expect, lose_disk, node_command, set, start, wait_down, wait_logged};
-use crate::problems::wait_problem;
-use kvorum_tests::cluster::Status;
+use kvorum_tests::cluster::{Status, start};
+use kvorum_tests::command_line::node_command;
+use kvorum_tests::dataset::noise;
+use kvorum_tests::disks::lose_disk;
 use kvorum_tests::http;
+use kvorum_tests::keys::{expect, set};
 use kvorum_tests::node::PATIENCE;
+use kvorum_tests::problems::{wait_down, wait_logged, wait_problem};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until_true;
 
@@ -65,7 +68,7 @@ fn the_join_of_a_node_that_dies_is_called_off_and_it_joins_again_with_an_empty_f
 #[test]
 fn a_new_node_whose_disk_is_too_small_is_drained_as_the_status_says() {
     let mut cluster = start(3, &[]);
-    let value = |key: usize| crate::full_disk::noise(key, 30_000);
+    let value = |key: usize| noise(key, 30_000);
     let mut client = cluster[0].client();
     for key in 0..500 {
         assert_eq!(

@@ -1,9 +1,11 @@
 //! Fields of hashes that expire: their removal in the background, backups, exports and the import from Redis.
 
-use crate::from_redis::{Redis, import, optional_program};
-use crate::journals::{client, converse};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{client, converse};
+use kvorum_tests::import::import;
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
+use kvorum_tests::programs::optional_program;
+use kvorum_tests::redis::Redis;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use std::ops::Range;

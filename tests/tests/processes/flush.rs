@@ -1,8 +1,8 @@
 //! The commands about all keys in a single keyspace. `FLUSHDB` is one step, by names or as a span.
 
-use crate::blocking::{blocked, next, send};
-use crate::journals::{client, converse, restored, shown};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::restored;
+use kvorum_tests::conversation::{blocked, client, converse, next, send, shown};
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;

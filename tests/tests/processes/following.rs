@@ -1,78 +1,14 @@
 //! `kvorum import redis://… --follow`, from real servers that change, break and lose their data.
 
-use crate::from_redis::{
-    FLAGS, Redis, all_types_in, begin_move, fill, import, optional_program, script, write_all_types,
-};
-use crate::journals::{client, converse, shown};
-use crate::users::play;
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, PATIENCE, binary, free_address};
+use kvorum_tests::conversation::{client, converse, play, shown};
+use kvorum_tests::import::{FLAGS, Follower, import};
+use kvorum_tests::node::{PATIENCE, free_address};
+use kvorum_tests::programs::optional_program;
+use kvorum_tests::redis::{Redis, all_types_in, begin_move, fill, script, write_all_types};
 use kvorum_tests::resp::Client;
 use kvorum_tests::wait::until;
-use rustix::process::{Pid, Signal, kill_process};
-use std::process::{Child, Command};
-use tempfile::NamedTempFile;
-
-/// The running command, which writes to keyspace 1.
-pub struct Follower {
-    pub child: Child,
-    log: NamedTempFile,
-}
-
-impl Follower {
-    /// Returns when it has copied all keys once.
-    pub fn start(url: &str, node: &Node, flags: &[&str]) -> Follower {
-        let (log, mut command) = (NamedTempFile::new().unwrap(), Command::new(binary()));
-        command.args(["import", url, "--admin", &node.url(), "--keyspace", "1", "--follow"]).args(flags);
-        let mut follower = Follower { child: command.stderr(log.reopen().unwrap()).spawn().unwrap(), log };
-        follower.wait_for_scans(1);
-        follower
-    }
-    fn said(&self) -> String {
-        std::fs::read_to_string(&self.log).unwrap()
-    }
-    pub fn wait_for_scans(&mut self, count: usize) {
-        self.wait_for("behind. To switch over", count);
-    }
-    pub fn wait_for(&mut self, text: &str, count: usize) {
-        until(10 * PATIENCE, text, || {
-            let (status, said) = (self.child.try_wait().unwrap(), self.said());
-            let is_said = said.matches(text).count() >= count;
-            assert!(is_said || status.is_none(), "{status:?}: {said}");
-            is_said.then_some(()).ok_or(said)
-        });
-    }
-    pub fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(&self.child), signal).unwrap();
-    }
-    /// Does something while it stands still.
-    fn unseen(&self, change: impl FnOnce()) {
-        self.signal(Signal::STOP);
-        rustix::process::waitpid(Some(Pid::from_child(&self.child)), rustix::process::WaitOptions::UNTRACED)
-            .unwrap();
-        change();
-        self.signal(Signal::CONT);
-    }
-    #[track_caller]
-    pub fn ends(mut self, status: i32, text: &str) -> String {
-        let (ended, _) =
-            until(10 * PATIENCE, "it ends", || self.child.try_wait().unwrap().ok_or_else(|| self.said()));
-        assert!(ended.code() == Some(status) && self.said().contains(text), "{ended}: {}", self.said());
-        self.said()
-    }
-    #[track_caller]
-    fn finish(self, status: i32, text: &str) -> String {
-        self.signal(Signal::INT);
-        self.ends(status, text)
-    }
-}
-
-impl Drop for Follower {
-    fn drop(&mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
-    }
-}
+use rustix::process::Signal;
 
 fn arrives(target: &mut Client, command: &str, wanted: &str) {
     until(PATIENCE, command, || {

@@ -1,12 +1,12 @@
 //! Space on the disk: `--disk-max`, small file systems that run full, which take root to mount, and space that has to come back.
 
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::dataset::noise;
 use kvorum_tests::folders::{data_of, unpack};
-use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::{until, until_sparing, until_true, while_progressing};
-use kvorum_tests::{say, short_or_long};
+use kvorum_tests::{http, say, short_or_long};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -51,16 +51,6 @@ impl Drop for Mount {
         // Lazily: a node that a failed test left may still be about to end.
         let _ = Command::new("umount").arg("-l").arg(&self.0).output();
     }
-}
-
-/// Hard to compress, so that it takes its room.
-pub fn noise(index: usize, bytes: usize) -> Vec<u8> {
-    let mut state = index as u64 + 1;
-    let step = |_| {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (state >> 56) as u8
-    };
-    (0..bytes).map(step).collect()
 }
 
 fn client_of(node: &Node, database: &str) -> Client {

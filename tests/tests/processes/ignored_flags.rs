@@ -1,11 +1,10 @@
 //! A setting that was given and has no effect is named in the log. One that was not given, or that fits, is not.
 
-use crate::access::certificates;
-use crate::last_copies::wait_logged;
-use crate::problems::{wait_no_problems, wait_problem};
-use crate::stock_clients::root;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::certificates;
 use kvorum_tests::node::Node;
+use kvorum_tests::problems::{wait_logged, wait_no_problems, wait_problem};
+use kvorum_tests::programs::root;
 use rustix::process::Signal;
 use std::fs;
 

@@ -1,16 +1,12 @@
 //! `kvorum import redis://…` finds the keys of every kind of source, or says that it has not.
 
-use crate::following::Follower;
-use crate::from_redis::{
-    FLAGS, Redis, all_types_in, begin_move, fill, import, optional_program, script, write_all_types,
-};
-use crate::journals::{client, converse};
-use crate::one_redis;
-use crate::sentinel::{sentinel_address, start_with_sentinels};
-use crate::stock_clients::run;
-use crate::users::play;
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::conversation::{client, converse, play};
+use kvorum_tests::import::{FLAGS, Follower, import};
 use kvorum_tests::node::free_address;
+use kvorum_tests::programs::{optional_program, run};
+use kvorum_tests::redis::{Redis, all_types_in, begin_move, fill, script, write_all_types};
+use kvorum_tests::sentinel::{sentinel_address, start_with_sentinels};
 use rustix::process::Signal;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -179,7 +175,7 @@ fn kvorum_is_a_source() {
 
 #[test]
 fn a_database_is_not_compared_with_itself_by_any_address() {
-    let cluster = start_with_sentinels(2, &one_redis::FLAGS);
+    let cluster = start_with_sentinels(2, &REDIS_MODE);
     let (node, other) = (&cluster[0], &cluster[1]);
     play(&mut node.client(), "SET k 1\nSELECT 1\nSET k 1\nACL SETUSER reader on >p ~* +@read");
     let own = "this very cluster";

@@ -1,10 +1,12 @@
 //! A backup made while a loss is not accepted holds what is left, and never passes for a complete one.
 
-use crate::last_copies::{lose_disk, node_command, put_back, set, start, take_copy};
-use crate::problems::wait_problem;
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, start};
+use kvorum_tests::command_line::node_command;
+use kvorum_tests::disks::{lose_disk, put_back, take_copy};
 use kvorum_tests::http;
+use kvorum_tests::keys::set;
 use kvorum_tests::node::{PATIENCE, kvorum};
+use kvorum_tests::problems::wait_problem;
 use kvorum_tests::wait::until_true;
 
 fn said(words: &[&str], status: i32) -> String {

@@ -1,9 +1,11 @@
 //! A backup of one database goes on where it was, whichever nodes stop meanwhile.
 
-use crate::backup::{ask, done, text};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::done;
+use kvorum_tests::conversation::ask_until_done;
 use kvorum_tests::dataset::{self, assert_written, count_of};
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint};
+use kvorum_tests::programs::text;
 use kvorum_tests::wait::until_true;
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -69,7 +71,7 @@ fn write_twins(node: &Node, value: u64) {
         for i = 1, 2000 do redis.call('SADD', 'set', ARGV[1] .. ':' .. i) end
         return 1";
     let (value, count) = (value.to_string(), TWIN_COUNT.to_string());
-    ask(&mut node.client(), &["EVAL", script, "0", &value, &count].map(str::as_bytes));
+    ask_until_done(&mut node.client(), &["EVAL", script, "0", &value, &count].map(str::as_bytes));
 }
 
 /// Interrupts a backup at each quarter, and checks it.
@@ -102,9 +104,12 @@ fn back_up_through(mut cluster: Cluster, admin: usize, interrupt: impl Fn(&mut C
     assert_written(node, 0..count_of(MEGABYTES), 0);
     let mut client = node.client();
     for twin in 1..=TWIN_COUNT {
-        assert_eq!(ask(&mut client, &[b"GET", format!("twin{twin}").as_bytes()]).text().unwrap(), "3");
+        assert_eq!(
+            ask_until_done(&mut client, &[b"GET", format!("twin{twin}").as_bytes()]).text().unwrap(),
+            "3"
+        );
     }
-    let members = ask(&mut client, &[b"SMEMBERS", b"set"]);
+    let members = ask_until_done(&mut client, &[b"SMEMBERS", b"set"]);
     assert!(
         members.items().len() == 2_000
             && members.items().iter().all(|it| it.text().unwrap().starts_with("3:"))

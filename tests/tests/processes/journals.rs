@@ -1,9 +1,11 @@
 //! Several strong keys in one step: commands, transactions and scripts, also while nodes fail, and keyspaces with one journal.
 
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::restored;
+use kvorum_tests::conversation::{client, converse, shown};
 use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
-use kvorum_tests::node::{Node, complaint, kvorum};
+use kvorum_tests::node::{complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::short_or_long;
 use kvorum_tests::wait::{until, until_true};
@@ -14,53 +16,10 @@ use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-pub fn client(node: &Node, database: &str) -> Client {
-    select(node.client(), database)
-}
-
-/// Selects a database as soon as the client's node knows it.
-pub fn select(mut client: Client, database: &str) -> Client {
-    until_true(PATIENCE, "it knows the database", || {
-        client.ask(&["SELECT", database]).unwrap() == Reply::ok()
-    });
-    client
-}
-
-/// A reply in one line, as `redis-cli` would show its parts.
-pub fn shown(reply: &Reply) -> String {
-    match reply {
-        Reply::Error(text) => format!("-{}", text.split(' ').next().unwrap()),
-        Reply::Integer(number) => number.to_string(),
-        Reply::Array(items) => format!("[{}]", items.iter().map(shown).collect::<Vec<_>>().join(" ")),
-        other => other.text().unwrap_or_else(|| "nil".into()),
-    }
-}
-
-/// Each line is a command, ` => ` and its answer. Scripts have `~` for spaces.
-pub fn converse(client: &mut Client, lines: &str) {
-    for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
-        let (command, wanted) = line.split_once(" => ").unwrap();
-        let words: Vec<String> = command.split(' ').map(|word| word.replace('~', " ")).collect();
-        let reply = client.ask(&words.iter().map(String::as_str).collect::<Vec<_>>()).unwrap();
-        assert_eq!(shown(&reply), wanted, "{command}: {reply:?}");
-    }
-}
-
 fn done(args: &[&str]) -> String {
     let output = kvorum(args);
     assert!(output.status.success(), "{args:?}: {}", complaint(&output));
     String::from_utf8(output.stdout).unwrap()
-}
-
-/// A node with what a backup of the cluster holds.
-pub fn restored(cluster: &Cluster, name: &str, url: &str) -> Cluster {
-    let (folder, mut restored) = (cluster.root().join(name), Cluster::empty());
-    done(&["backup", folder.to_str().unwrap(), "--admin", url]);
-    let node = restored.add(&[]);
-    done(&["restore", folder.to_str().unwrap(), "--data", node.data.to_str().unwrap(), "--shards", "2"]);
-    node.spawn(&[]);
-    node.wait_ready();
-    restored
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! A database whose copy matters: what an absence costs, what happens if the copy does not fit, and what the
 //! operator sees of sizes and progress.
 
-use crate::backup::done;
-use crate::slow_syncs::SlowSyncs;
-use crate::users::play;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::done;
+use kvorum_tests::conversation::play;
 use kvorum_tests::dataset::{self, assert_written, count_of};
+use kvorum_tests::disks::SlowSyncs;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::wait::{until, until_true};

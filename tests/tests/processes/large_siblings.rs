@@ -1,10 +1,10 @@
 //! Siblings that are together longer than a frame are read, repaired, moved, exported and restored.
 
-use crate::command_line::run;
-use crate::full_disk::noise;
-use crate::last_copies::{node_command, start};
-use crate::problems::wait_no_problems;
+use kvorum_tests::cluster::start;
+use kvorum_tests::command_line::{node_command, run};
+use kvorum_tests::dataset::noise;
 use kvorum_tests::node::{Node, PATIENCE, complaint};
+use kvorum_tests::problems::wait_no_problems;
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
 use rustix::process::Signal;

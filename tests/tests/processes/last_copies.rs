@@ -1,64 +1,14 @@
 //! Nothing destroys the last good copy of a write: not a member that is away, not a folder from the past, not two lost disks
 //! and not `kvorum recover`. Where writes may be lost, the cluster refuses and names the command that helps.
 
-use kvorum_tests::cluster::{Cluster, Status};
-use kvorum_tests::keys::{for_keys, until_all};
-use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::cluster::start;
+use kvorum_tests::command_line::node_command;
+use kvorum_tests::disks::{lose_disk, put_back, take_copy};
+use kvorum_tests::keys::{KEYS, expect, for_keys, set, until_all};
+use kvorum_tests::node::{PATIENCE, complaint, kvorum};
+use kvorum_tests::problems::{wait_down, wait_logged};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::{until, until_true};
-use std::process::Command;
-
-pub const KEYS: usize = 200;
-
-pub fn start(count: usize, flags: &[&str]) -> Cluster {
-    Cluster::start(count, &[&["--partitions", "64"], flags].concat())
-}
-
-pub fn set(node: &Node, value: &str) {
-    (0..2).for_each(|database| until_all(node, database, KEYS, &["SET", value], &Reply::ok()));
-}
-
-pub fn expect(node: &Node, value: &Reply) {
-    (0..2).for_each(|database| until_all(node, database, KEYS, &["GET"], value));
-}
-
-pub fn wait_down(asked: &Node, name: &str) {
-    until_true(PATIENCE, "it is down", || {
-        Status::of(&asked.url()).is_ok_and(|status| status.state_of(name) == "down")
-    });
-}
-
-pub fn wait_logged(node: &Node, words: &str) {
-    let what = format!("{} logs `{words}`", node.name);
-    until(PATIENCE, &what, || if node.log().contains(words) { Ok(()) } else { Err(node.log()) });
-}
-
-pub fn lose_disk(node: &mut Node) {
-    node.kill();
-    std::fs::remove_dir_all(&node.data).unwrap();
-}
-
-/// Stops a node, copies its folder, and starts it again.
-pub fn take_copy(cluster: &mut Cluster, index: usize) {
-    cluster[index].terminate();
-    let data = cluster[index].data.clone();
-    assert!(
-        Command::new("cp").arg("-a").arg(&data).arg(data.with_extension("copy")).status().unwrap().success()
-    );
-    cluster.spawn(index);
-    cluster.wait_whole();
-}
-
-pub fn put_back(node: &mut Node) {
-    lose_disk(node);
-    std::fs::rename(node.data.with_extension("copy"), &node.data).unwrap();
-}
-
-/// Runs `kvorum node …` at a node, and returns whether it succeeded and all that it said.
-pub fn node_command(asked: &Node, words: &[&str]) -> (bool, String) {
-    let output = kvorum(&[&["node"], words, &["--admin", &asked.url()]].concat());
-    (output.status.success(), complaint(&output) + &String::from_utf8_lossy(&output.stdout))
-}
 
 #[test]
 fn a_member_is_marked_away_only_when_one_more_disk_can_be_lost() {

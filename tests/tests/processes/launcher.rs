@@ -1,9 +1,8 @@
 //! Signals to a node, also through the launcher of the npm package `kvorum-server`, and through `npx`.
 
-use crate::demo::three_addresses;
-use crate::stock_clients::{root, run};
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, PATIENCE, binary};
+use kvorum_tests::node::{Node, PATIENCE, binary, three_addresses};
+use kvorum_tests::programs::{root, run};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group, test_kill_process_group};

@@ -1,7 +1,7 @@
 //! Long and large transactions: whom they hold up, what their limits do, and what a crash leaves of one.
 
-use crate::journals::{client, converse, select};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{client, converse, select};
 use kvorum_tests::node::{Node, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;

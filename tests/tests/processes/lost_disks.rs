@@ -1,13 +1,12 @@
 //! Nodes that lose their disks: one at a time they are refilled, and `kvorum recover` helps when too many are lost at
 //! once.
 
-use crate::journals;
-use crate::slow_syncs::SlowSyncs;
 use kvorum_tests::cluster::{Cluster, Status};
-use kvorum_tests::http;
+use kvorum_tests::disks::SlowSyncs;
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until;
+use kvorum_tests::{conversation, http};
 use std::time::Duration;
 
 /// Partitions move, and stores are filled, within this.
@@ -39,7 +38,7 @@ fn a_node_is_ready_once_its_word_counts_so_disks_can_be_replaced_one_by_one() {
     let mut cluster = cluster.start_with(3, &[], |node| node.variables.extend(old_disks.variables()));
     cluster.wait_agreed(FILLED_WITHIN);
     fill(&mut cluster[0].client(), 10_000);
-    fill(&mut journals::client(&cluster[0], "1"), 1_000);
+    fill(&mut conversation::client(&cluster[0], "1"), 1_000);
     cluster.wait_agreed(FILLED_WITHIN);
     old_disks.switch_on();
     let mut reasons = Vec::new();
@@ -62,7 +61,7 @@ fn a_node_is_ready_once_its_word_counts_so_disks_can_be_replaced_one_by_one() {
     assert!(reasons.iter().any(|reason| reason.contains("refilling")), "{reasons:?}");
     for node in &cluster.nodes {
         assert_eq!(count_there(&mut node.client(), 10_000), 200);
-        assert_eq!(count_there(&mut journals::client(node, "1"), 1_000), 20);
+        assert_eq!(count_there(&mut conversation::client(node, "1"), 1_000), 20);
     }
 }
 

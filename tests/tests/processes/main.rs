@@ -112,7 +112,6 @@ mod moving_in;
 mod moving_out;
 mod network;
 mod shortages;
-mod slow_syncs;
 mod stalls;
 
 mod alerts;

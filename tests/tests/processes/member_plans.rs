@@ -1,16 +1,15 @@
 //! A command that changes the members shows how full the disks will be, and does what its plan has said.
 
-use crate::last_copies::{node_command, start, wait_down, wait_logged};
-use crate::problems::{wait_no_problems, wait_problem};
-use kvorum_tests::cluster::Cluster;
-use kvorum_tests::dataset::{self, count_of};
+use kvorum_tests::cluster::{Cluster, start};
+use kvorum_tests::command_line::{Following, node_command};
+use kvorum_tests::dataset::{self, count_of, noise};
 use kvorum_tests::http;
-use kvorum_tests::node::{Node, PATIENCE, binary};
-use kvorum_tests::wait::{until, until_true};
+use kvorum_tests::node::{PATIENCE, binary};
+use kvorum_tests::problems::{wait_down, wait_logged, wait_no_problems, wait_problem};
+use kvorum_tests::wait::until;
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};
-use tempfile::NamedTempFile;
 
 /// Runs its arguments on a terminal.
 const ON_TERMINAL: &str = "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))";
@@ -39,37 +38,6 @@ impl Operator {
 
     fn answers(&mut self, line: &str) {
         writeln!(self.0.stdin.as_mut().unwrap(), "{line}").unwrap();
-    }
-}
-
-/// A `kvorum node` that follows a change beside the test. It is killed if the test ends first.
-pub struct Following {
-    child: Child,
-    output: NamedTempFile,
-}
-
-impl Following {
-    pub fn start(asked: &Node, words: &[&str]) -> Following {
-        let (output, mut command) = (NamedTempFile::new().unwrap(), Command::new(binary()));
-        command.arg("node").args(words).args(["--admin", &asked.url()]).stdin(Stdio::null());
-        command.stdout(output.as_file().try_clone().unwrap()).stderr(output.as_file().try_clone().unwrap());
-        Following { child: command.spawn().unwrap(), output }
-    }
-
-    pub fn has_ended(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_some()
-    }
-
-    /// Returns whether it has succeeded, and all that it has said.
-    pub fn wait(&mut self) -> (bool, String) {
-        until_true(PATIENCE, "the command ends", || self.has_ended());
-        (self.child.wait().unwrap().success(), std::fs::read_to_string(self.output.path()).unwrap())
-    }
-}
-
-impl Drop for Following {
-    fn drop(&mut self) {
-        let _ = self.child.kill().and_then(|()| self.child.wait());
     }
 }
 
@@ -138,7 +106,7 @@ fn a_single_database_that_fits_only_compressed_moves_to_a_disk_of_the_same_size(
     let mut cluster = start(1, &flags);
     let mut client = cluster[0].client();
     for number in 0..6_000 {
-        let mut value = crate::full_disk::noise(number, 1_000);
+        let mut value = noise(number, 1_000);
         value.resize(10_000, b'.');
         until(PATIENCE, "the key is written", || {
             let reply = client.ask_bytes(&[b"SET", dataset::key(number as u64).as_bytes(), &value]).unwrap();

@@ -1,7 +1,7 @@
 //! `MONITOR`: what it shows, to whom, and what a monitor that does not read costs.
 
-use crate::users::{ask, play};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{ask, play};
 use kvorum_tests::dataset;
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::{Client, Reply};

@@ -1,17 +1,16 @@
 //! Nodes come and go among zones and on small disks, while clients go on.
 
-use crate::last_copies::{lose_disk, node_command, wait_down};
-use crate::member_plans::Following;
-use crate::problems::{wait_no_problems, wait_problem};
 use kvorum_core::base::Random;
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::dataset::{self, assert_written, count_of};
-use kvorum_tests::http;
+use kvorum_tests::command_line::{Following, node_command};
+use kvorum_tests::dataset::{self, assert_written, count_of, noise};
+use kvorum_tests::disks::lose_disk;
 use kvorum_tests::load::{Load, Plan};
 use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::problems::{wait_down, wait_no_problems, wait_problem};
 use kvorum_tests::resp::Reply;
-use kvorum_tests::say;
 use kvorum_tests::wait::{until, until_true};
+use kvorum_tests::{http, say};
 use rustix::process::Signal;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -222,11 +221,7 @@ fn steps_that_are_kept_for_a_dead_member_give_way_to_writes() {
     let mut client = cluster[0].client();
     let mut write = |name: &str| {
         for number in 0..1_000 {
-            client.push(&[
-                b"SET",
-                format!("{name}{number}").as_bytes(),
-                &crate::full_disk::noise(number, 100_000),
-            ]);
+            client.push(&[b"SET", format!("{name}{number}").as_bytes(), &noise(number, 100_000)]);
         }
         client.flush().unwrap();
         (0..1_000).for_each(|number| assert_eq!(client.receive().unwrap(), Reply::ok(), "{name}{number}"));

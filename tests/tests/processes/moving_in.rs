@@ -4,12 +4,11 @@
 //!
 //! Tier: long
 
-use crate::following::Follower;
-use crate::from_redis::{Redis, optional_program};
-use crate::moving_out::move_out;
-use crate::stock_clients::{root, run};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::import::{Follower, move_out};
 use kvorum_tests::node::peak_mib;
+use kvorum_tests::programs::{optional_program, root, run};
+use kvorum_tests::redis::Redis;
 use kvorum_tests::say;
 use rustix::process::Signal;
 use std::io::{BufRead, BufReader};

@@ -1,35 +1,19 @@
 //! The way back to Redis, by `kvorum export FILE.resp`.
 
-use crate::from_redis::{Redis, all_types_in, import, optional_program, script, write_all_types};
-use crate::journals::converse;
-use crate::one_redis::FLAGS;
-use crate::stock_clients::root;
-use crate::users::play;
-use kvorum_tests::cluster::Cluster;
-use kvorum_tests::node::{Node, binary, complaint, kvorum};
-use std::fs::{File, Permissions};
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::conversation::{converse, play};
+use kvorum_tests::import::{import, move_out};
+use kvorum_tests::node::{binary, complaint, kvorum};
+use kvorum_tests::programs::{optional_program, root};
+use kvorum_tests::redis::{Redis, all_types_in, script, write_all_types};
+use std::fs::Permissions;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 
-/// Exports a keyspace, pipes it into a Redis, and has both sides compared.
-pub fn move_out(node: &Node, keyspace: &str, redis: &Redis) {
-    let file = node.data.with_extension("resp");
-    let output = kvorum(&["export", file.to_str().unwrap(), "--keyspace", keyspace, "--admin", &node.url()]);
-    assert!(output.status.success() && !complaint(&output).contains("warning"), "{output:?}");
-    let mut pipe = Command::new("redis-cli");
-    pipe.args(["-h", "127.0.0.1", "-p", &redis.address.port().to_string(), "--pipe"]);
-    let output = pipe.stdin(File::open(file).unwrap()).output().unwrap();
-    assert!(
-        output.status.success() && String::from_utf8_lossy(&output.stdout).contains("errors: 0,"),
-        "{output:?}"
-    );
-    import(&redis.url(), node, &["--keyspace", keyspace, "--verify"], 0, &[]);
-}
-
 #[test]
 fn all_types_go_back_to_redis_and_a_second_run_doubles_nothing() {
-    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
+    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &REDIS_MODE));
     write_all_types(&mut cluster[0].client());
     for _ in 0..2 {
         move_out(&cluster[0], "0", &redis);
@@ -42,7 +26,7 @@ fn all_types_go_back_to_redis_and_a_second_run_doubles_nothing() {
 
 #[test]
 fn groups_go_back_with_the_pending_entries_that_were_trimmed_or_deleted() {
-    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
+    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &REDIS_MODE));
     let own = &mut cluster[0].client();
     for (key, count) in [("small", 9), ("trimmed", 9), ("emptied", 9), ("large", 6_000)] {
         script(own, &format!("for i = 1, {count} do redis.call('XADD', '{key}', i .. '-1', 'n', i) end"));
@@ -79,7 +63,7 @@ fn groups_go_back_with_the_pending_entries_that_were_trimmed_or_deleted() {
 #[test]
 fn fields_go_back_with_their_expiry() {
     let Some(program) = optional_program("redis-7.4", "redis-server") else { return };
-    let (redis, cluster) = (Redis::start_program(&program, &[]), Cluster::start(1, &FLAGS));
+    let (redis, cluster) = (Redis::start_program(&program, &[]), Cluster::start(1, &REDIS_MODE));
     play(&mut cluster[0].client(), "HSET h a 1 b 2\nHPEXPIREAT h 4000000000123 FIELDS 1 a");
     move_out(&cluster[0], "0", &redis);
     converse(&mut redis.client(), "HPEXPIRETIME h FIELDS 2 a b => [4000000000123 -1]");
@@ -87,7 +71,7 @@ fn fields_go_back_with_their_expiry() {
 
 #[test]
 fn a_file_is_written_by_one_export_at_a_time_and_stays_private() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     play(&mut cluster[0].client(), "SET k secret");
     let (file, part) = (cluster.root().join("all.resp"), cluster.root().join("all.resp.part"));
     let (name, url) = (file.to_str().unwrap(), cluster[0].url());
@@ -124,7 +108,7 @@ fn a_file_is_written_by_one_export_at_a_time_and_stays_private() {
 
 #[test]
 fn an_export_syncs_its_folder_after_the_file_has_its_name() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let (library, source) =
         (cluster.root().join("syncs.so"), root().join("tests/tests/processes/folder_syncs.c"));
     assert!(

@@ -1,8 +1,8 @@
 //! Trouble with networks: lost packets, names with several addresses, addresses that mean nothing elsewhere, and a
 //! proxy in front of the admin port.
 
-use crate::backup::bytes_of;
 use kvorum_tests::cluster::{Cluster, Status, wait_whole};
+use kvorum_tests::dataset::bytes_of;
 use kvorum_tests::http::{get, request};
 use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;

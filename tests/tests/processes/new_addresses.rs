@@ -1,15 +1,14 @@
 //! Members that return at a new IP address while the address that they announce is still the old one, as pods do until DNS
 //! follows.
 
-use super::copies::copy;
-use super::problems::wait_problem;
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::http;
+use kvorum_tests::disks::copy;
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::{Node, PATIENCE, complaint};
+use kvorum_tests::problems::wait_problem;
 use kvorum_tests::resp::Reply;
-use kvorum_tests::say;
 use kvorum_tests::wait::until;
+use kvorum_tests::{http, say};
 use std::net::{IpAddr, Ipv4Addr, TcpListener};
 
 /// Each node announces 127.0.0.1, wherever it listens.

@@ -1,10 +1,7 @@
 //! Commands about the node and the connection, in transactions and scripts.
 
-use crate::journals::{client, converse, shown};
-use crate::one_redis::FLAGS;
-use crate::transactions::pipeline;
-use crate::users::{ask, play};
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::conversation::{ask, client, converse, pipeline, play, shown};
 use kvorum_tests::resp::{Client, Reply};
 
 const INCREMENT: &str = "return(redis.call('INCR',KEYS[1]))";
@@ -22,7 +19,7 @@ fn exec(client: &mut Client, commands: &str) -> String {
 // Tier: quick
 #[test]
 fn a_transaction_takes_harmless_commands() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let client = &mut client(&cluster[0], "3");
     assert_eq!(exec(client, &format!("EVAL {INCREMENT} 1 n;SELECT 3;INCR n")), "[1 OK 2]");
     assert_eq!(exec(client, "CONFIG GET databases;ACL WHOAMI;GET n"), "[[databases 16] default 2]");
@@ -46,7 +43,7 @@ fn a_transaction_takes_harmless_commands() {
 
 #[test]
 fn a_transaction_runs_the_script_that_it_loads() {
-    let cluster = Cluster::start(3, &FLAGS);
+    let cluster = Cluster::start(3, &REDIS_MODE);
     for (node, padding) in cluster.nodes.iter().flat_map(|node| [(node, 0), (node, 100_000)]) {
         let (client, text) =
             (&mut node.client(), format!("{INCREMENT}--{}{}", node.name, "x".repeat(padding)));
@@ -64,7 +61,7 @@ fn a_transaction_runs_the_script_that_it_loads() {
 
 #[test]
 fn a_script_selects_its_own_database_and_asks_for_the_version() {
-    for (flags, database) in [(&FLAGS[..], "3"), (&FLAGS[..4], "1")] {
+    for (flags, database) in [(&REDIS_MODE[..], "3"), (&REDIS_MODE[..4], "1")] {
         let cluster = Cluster::start(1, flags);
         let client = &mut client(&cluster[0], database);
         let lasting = |info: Reply| -> Vec<String> {
@@ -85,7 +82,7 @@ fn a_script_selects_its_own_database_and_asks_for_the_version() {
 
 #[test]
 fn harmless_commands_need_their_rights() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     play(
         &mut cluster[0].client(),
         "ACL SETUSER ann on >s3cret ~* +@all -@dangerous -select -script|load -client|setname -evalsha

@@ -1,12 +1,11 @@
 //! Concurrent connections send random pipelines, and one order must explain all their answers.
 
-use crate::from_redis::Redis;
-use crate::one_redis::FLAGS;
 use kvorum_core::base::{Micros, Random};
 use kvorum_core::sim::serial::{Command, Finding, KEY_COUNT, Operation, Outcome, Scope, search};
 use kvorum_core::value::{Item, Response};
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
 use kvorum_tests::node::PATIENCE;
+use kvorum_tests::redis::Redis;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::{say, short_or_long};
 use std::net::SocketAddr;
@@ -182,17 +181,17 @@ fn assert_one_order_in_cluster(node_count: usize, flags: &[&str], scope: Scope) 
 // Tier: quick
 #[test]
 fn three_nodes_answer_in_one_order() {
-    assert_one_order_in_cluster(3, &FLAGS, Scope::Database);
+    assert_one_order_in_cluster(3, &REDIS_MODE, Scope::Database);
 }
 
 #[test]
 fn a_node_alone_answers_in_one_order() {
-    assert_one_order_in_cluster(1, &FLAGS, Scope::Database);
+    assert_one_order_in_cluster(1, &REDIS_MODE, Scope::Database);
 }
 
 #[test]
 fn owners_and_other_nodes_answer_in_one_order() {
-    assert_one_order_in_cluster(5, &FLAGS, Scope::Database);
+    assert_one_order_in_cluster(5, &REDIS_MODE, Scope::Database);
 }
 
 #[test]

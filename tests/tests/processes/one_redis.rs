@@ -1,14 +1,13 @@
 //! `--mode redis`: sixteen single databases that are one Redis in every answer.
 
-use crate::backup::{done, keyspace_settings, refused, text};
-use crate::users::{ask, play};
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::command_line::{done, keyspace_settings, refused};
+use kvorum_tests::conversation::{ask, play};
 use kvorum_tests::node::Node;
+use kvorum_tests::programs::text;
 use kvorum_tests::resp::Reply;
 use serde_json::Value;
 use std::collections::BTreeSet;
-
-pub const FLAGS: [&str; 6] = ["--partitions", "64", "--memory", "64M", "--mode", "redis"];
 
 #[track_caller]
 fn assert_standalone(node: &Node) {
@@ -24,7 +23,7 @@ fn assert_standalone(node: &Node) {
 
 #[test]
 fn each_database_is_atomic_by_itself_through_nodes_that_joined_without_the_flag() {
-    let mut cluster = Cluster::start(1, &FLAGS);
+    let mut cluster = Cluster::start(1, &REDIS_MODE);
     for index in 1..3 {
         cluster.add(&[]);
         cluster.spawn(index);
@@ -50,7 +49,7 @@ fn each_database_is_atomic_by_itself_through_nodes_that_joined_without_the_flag(
 
 #[test]
 fn a_backup_keeps_the_mode_and_the_limits_of_caches() {
-    let old = Cluster::start(1, &FLAGS);
+    let old = Cluster::start(1, &REDIS_MODE);
     let (url, backup) = (old[0].url(), old.root().join("backup"));
     done(&["keyspace", "alter", "3", "--max-bytes", "10M", "--ttl-max", "2h", "--admin", &url]);
     play(&mut old[0].client(), "SELECT 15\nRPUSH jobs a");
@@ -70,7 +69,7 @@ fn a_backup_keeps_the_mode_and_the_limits_of_caches() {
     done(&["recover", "--data", text(&from_folder[0].data), "--yes"]);
     from_folder[0].spawn(&[]);
     from_folder.wait_whole();
-    let (running, ring) = (Cluster::start(1, &FLAGS), Cluster::start(1, &FLAGS[..4]));
+    let (running, ring) = (Cluster::start(1, &REDIS_MODE), Cluster::start(1, &REDIS_MODE[..4]));
     done(&["restore", text(&backup), "--into-cluster", "--admin", &running[0].url()]);
     refused(&["restore", text(&backup), "--into-cluster", "--admin", &ring[0].url()], "--mode redis");
     for node in [&from_folder[0], &running[0]] {
@@ -84,7 +83,7 @@ fn a_backup_keeps_the_mode_and_the_limits_of_caches() {
 
 #[test]
 fn the_errors_of_a_ring_name_the_mode() {
-    let cluster = Cluster::start(1, &FLAGS[..4]);
+    let cluster = Cluster::start(1, &REDIS_MODE[..4]);
     let mut client = cluster[0].client();
     let errors = ["INCR n", "SELECT 2", "SELECT 1", "RPOPLPUSH a b"].map(|line| ask(&mut client, line));
     assert_eq!(errors.map(|reply| reply.error().contains("--mode redis")), [true, true, false, true]);

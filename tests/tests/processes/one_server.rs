@@ -1,8 +1,7 @@
 //! With `--mode redis` each node shows the subscribers, scripts, named clients and keys of all.
 
-use crate::blocking::{next, send};
-use crate::journals::{client, converse};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{client, converse, next, send};
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;

@@ -16,7 +16,7 @@ fn fails(node: &Node, flags: &[&str]) -> (i32, String) {
 
 /// The exit status, stdout and stderr of a command against a node.
 fn run(node: &Node, args: &[&str]) -> (i32, String, String) {
-    let output = crate::command_line::run(node, args);
+    let output = kvorum_tests::command_line::run(node, args);
     (output.status.code().unwrap_or(-1), String::from_utf8_lossy(&output.stdout).into(), complaint(&output))
 }
 

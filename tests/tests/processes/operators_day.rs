@@ -3,11 +3,12 @@
 //! `KVORUM_DAY_MB` sets the size of the database. The test prints what each task takes, and the longest wait of
 //! the two clients. They always use a node that stays up.
 
-use crate::backup::{done, text};
 use kvorum_core::base::Random;
 use kvorum_tests::cluster::{Cluster, Status};
+use kvorum_tests::command_line::done;
 use kvorum_tests::dataset::{self, assert_written};
 use kvorum_tests::node::{Node, PATIENCE, binary};
+use kvorum_tests::programs::text;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::{until, until_true};
 use kvorum_tests::{http, say, short_or_long};

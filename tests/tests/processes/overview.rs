@@ -1,7 +1,7 @@
 //! The routes behind the page's Overview and Keys view, and what each user may see of them.
 
-use crate::users::play;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::play;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::wait::until_true;

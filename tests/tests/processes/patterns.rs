@@ -1,7 +1,7 @@
 //! Long glob patterns outside transactions: each gets the right answer or an error, where plain matching would take minutes.
 
-use crate::blocking::{next, send};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{next, send};
 use kvorum_tests::resp::{Client, Reply};
 
 fn assert_refused(client: &mut Client, command: &[&str], why: &str) {

@@ -1,10 +1,11 @@
 //! `--placement ring`: the owners of a partition are the first members clockwise, whatever has happened before.
 
-use crate::backup::{done, text};
-use crate::last_copies::{expect, node_command, set, start};
 use kvorum_core::ring::Placement;
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, start};
+use kvorum_tests::command_line::{done, node_command};
+use kvorum_tests::keys::{expect, set};
 use kvorum_tests::node::{Node, PATIENCE, complaint};
+use kvorum_tests::programs::text;
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until_true;
 

@@ -1,43 +1,16 @@
 //! The list of problems on real nodes: each dead end is on it with its way out, in the status, the command line and the metrics.
 
-use super::users::play;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::play;
 use kvorum_tests::http;
-use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::node::{PATIENCE, complaint, kvorum};
+use kvorum_tests::problems::{status, wait_no_problems, wait_problem};
 use kvorum_tests::wait::{until, until_true};
 use rustix::process::Signal;
 use serde_json::Value;
 use std::fs;
 
 const FLAGS: &[&str] = &["--partitions", "64"];
-
-fn status(node: &Node) -> Value {
-    serde_json::from_slice(&http::get(node.admin, "/status").unwrap().body).unwrap()
-}
-
-/// Waits until all three places show a problem of that code whose next step contains `way_out`.
-pub fn wait_problem(node: &Node, code: &str, way_out: &str) {
-    until(PATIENCE, &format!("{} lists {code} with `{way_out}`", node.name), || {
-        let problems = &status(node)["problems"];
-        let text = |problem: &Value, field: &str| problem[field].as_str().unwrap().to_owned();
-        let is_it =
-            |problem: &&Value| problem["code"] == code && text(problem, "next_step").contains(way_out);
-        let problem = problems.as_array().unwrap().iter().find(is_it).ok_or_else(|| problems.to_string())?;
-        let severity = text(problem, "severity");
-        let printed = String::from_utf8(kvorum(&["status", "--admin", &node.url()]).stdout).unwrap();
-        let count = node.metric(&format!("kvorum_problems{{code=\"{code}\",severity=\"{severity}\"}}"));
-        let is_printed = printed.contains(&format!("{severity} {code}: ")) && printed.contains(way_out);
-        if is_printed && count > 0.0 { Ok(()) } else { Err(format!("{count} in the metrics\n{printed}")) }
-    });
-}
-
-pub fn wait_no_problems(node: &Node) {
-    until(PATIENCE, &format!("{} lists no problems", node.name), || {
-        let problems = &status(node)["problems"];
-        let is_empty = problems.as_array().unwrap().is_empty() && node.metric("kvorum_problems") == 0.0;
-        if is_empty { Ok(()) } else { Err(problems.to_string()) }
-    });
-}
 
 #[test]
 fn two_lost_disks_of_three_name_recover() {

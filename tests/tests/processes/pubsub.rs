@@ -1,8 +1,7 @@
 //! Pub/sub: a subscriber gets every message in order, from any node, or it is disconnected.
 
-use crate::blocking::{next, send};
-use crate::journals::{client, converse};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{client, converse, next, send};
 use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};

@@ -5,12 +5,12 @@
 //!
 //! Tier: long
 
-use crate::sentinel::{sentinel_address, start_with_sentinels};
-use crate::stock_clients::root;
 use kvorum_tests::cluster::{Cluster, Status};
-use kvorum_tests::node::{PATIENCE, complaint, kvorum};
-use kvorum_tests::resp::Reply;
+use kvorum_tests::command_line::create_single_keyspace;
+use kvorum_tests::node::PATIENCE;
+use kvorum_tests::programs::root;
 use kvorum_tests::say;
+use kvorum_tests::sentinel::{sentinel_address, start_with_sentinels};
 use kvorum_tests::wait::until_true;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
@@ -50,19 +50,6 @@ fn drive(mut cluster: Cluster, args: &[&str]) {
     let status = driver.wait().unwrap();
     assert!(status.success(), "run.py {args:?}: {status}; it says why above");
     assert_eq!(killed, [0, 1, 2]);
-}
-
-/// As database 2.
-pub fn create_single_keyspace(cluster: &Cluster) {
-    let url = cluster[0].url();
-    let created = kvorum(&["keyspace", "create", "2", "--mode", "strong", "--single", "--admin", &url]);
-    assert!(created.status.success(), "{}", complaint(&created));
-    for node in &cluster.nodes {
-        let mut client = node.client();
-        until_true(PATIENCE, "it knows the database", || {
-            client.ask(&["SELECT", "2"]).unwrap() == Reply::ok()
-        });
-    }
 }
 
 /// With no setting but the address.

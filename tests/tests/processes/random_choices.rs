@@ -1,8 +1,7 @@
 //! Random members of collections. Chance alone fails these tests less than once in a billion runs.
 
-use crate::one_redis::FLAGS;
-use crate::users::ask;
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::conversation::ask;
 use kvorum_tests::resp::{Client, Reply};
 use std::collections::BTreeSet;
 
@@ -19,7 +18,7 @@ fn members(reply: &Reply) -> Vec<String> {
 
 #[test]
 fn reads_that_share_a_round_choose_independently() {
-    let cluster = Cluster::start(3, &FLAGS);
+    let cluster = Cluster::start(3, &REDIS_MODE);
     let mut clients: Vec<Client> = (0..30).map(|_| cluster[0].client()).collect();
     for (write, word, read) in
         [("SADD s", "", "SRANDMEMBER s -12\r\n"), ("ZADD z", "0", "ZRANDMEMBER z -12\r\n")]
@@ -38,7 +37,7 @@ fn reads_that_share_a_round_choose_independently() {
 
 #[test]
 fn samples_of_a_large_set_are_scattered_and_not_sorted() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let mut client = cluster[0].client();
     fill(&mut client, "SADD s", "", 20_000);
     let listed = members(&ask(&mut client, "SMEMBERS s"));

@@ -1,10 +1,9 @@
 //! Caches with `--evict random`.
 
-use crate::backup::{done, refused};
-use crate::caches::{KINDS, key_count, limit, present, write};
-use crate::one_redis::FLAGS;
-use crate::users::ask;
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::caches::{KINDS, key_count, limit, present, write};
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::command_line::{done, refused};
+use kvorum_tests::conversation::ask;
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until_true;
@@ -33,7 +32,7 @@ fn a_full_cache_keeps_new_keys_with_a_short_lifetime() {
 
 #[test]
 fn a_write_is_refused_only_when_no_other_key_has_an_expiry() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let mut client = limit(&cluster[0], &RANDOM);
     assert_eq!(write(&mut client, 0..900, VALUE, &[]), [""; 0]);
     for key in 1_000..1_050 {
@@ -46,7 +45,7 @@ fn a_write_is_refused_only_when_no_other_key_has_an_expiry() {
 
 #[test]
 fn the_policy_is_suggested_kept_and_shown() {
-    let cluster = Cluster::start(1, &FLAGS[..4]);
+    let cluster = Cluster::start(1, &REDIS_MODE[..4]);
     let (url, mut client) = (cluster[0].url(), limit(&cluster[0], &["--max-bytes", "0"]));
     for (flags, is_suggested, size, policy) in [
         (&["--max-bytes", "1M"][..], true, "1048576", "volatile-ttl"),

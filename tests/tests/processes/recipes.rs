@@ -4,10 +4,10 @@
 //!
 //! Tier: long
 
-use crate::stock_clients::{root, run};
 use kvorum_tests::network::switch::{Host, hosts};
 use kvorum_tests::network::{Network, in_own_network};
 use kvorum_tests::node::{Node, PATIENCE, binary};
+use kvorum_tests::programs::{root, run};
 use kvorum_tests::say;
 use kvorum_tests::wait::until_true;
 use std::fs::File;

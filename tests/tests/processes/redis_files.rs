@@ -1,12 +1,12 @@
 //! `kvorum import` with the files of a Redis: the scripts that it prints run against real servers, and a server that has not loaded its
 //! files is refused.
 
-use crate::from_redis::{Redis, all_types_in, import, optional_program, write_all_types};
-use crate::journals::{client, converse};
-use crate::one_redis::FLAGS;
-use crate::users::play;
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::conversation::{client, converse, play};
+use kvorum_tests::import::import;
 use kvorum_tests::node::{Node, PATIENCE, complaint, free_address, kvorum};
+use kvorum_tests::programs::optional_program;
+use kvorum_tests::redis::{Redis, all_types_in, write_all_types};
 use kvorum_tests::wait::until_true;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -91,7 +91,7 @@ impl Recipe {
 
 #[test]
 fn a_dump_of_any_name_comes_in_by_its_recipe() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let (node, data) = (&cluster[0], folder(&cluster, "data"));
     let old = start_in("redis-server", &data, &["--dbfilename", "monday's backup"]);
     write_all_types(&mut old.client());
@@ -116,7 +116,7 @@ fn a_dump_of_any_name_comes_in_by_its_recipe() {
 
 #[test]
 fn each_way_to_name_a_folder_with_an_aof_brings_its_last_writes_and_leaves_it_as_it_is() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let (node, data) = (&cluster[0], folder(&cluster, "data"));
     write_in(&data, &[&AOF[..], &["--appendfilename", "my \"log\".aof"]].concat(), OUTDATE_DUMP);
     // A server cuts off the half of a command that a crash has left.
@@ -140,7 +140,7 @@ fn each_way_to_name_a_folder_with_an_aof_brings_its_last_writes_and_leaves_it_as
 
 #[test]
 fn an_aof_in_one_file_comes_in_with_or_without_an_rdb_head() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     for (has_head, text) in [("yes", "an AOF with RDB version"), ("no", "an AOF with only commands")] {
         let (new, old) = (folder(&cluster, &format!("new-{has_head}")), folder(&cluster, has_head));
         write_in(&new, &[&AOF[..], &["--aof-use-rdb-preamble", has_head]].concat(), OUTDATE_DUMP);
@@ -189,7 +189,7 @@ fn shards_come_in_one_by_one_and_are_verified_together() {
 
 #[test]
 fn files_are_found_by_their_content_and_what_is_left_out_is_named() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let (node, shards) = (&cluster[0], folder(&cluster, "shards"));
     let [first, second, third] = ["1", "2", "3"].map(|name| folder(&cluster, &format!("shards/{name}")));
     write_in(&first, &["--dbfilename", "dump.rdb.bak"], "SET deleted 1\nSAVE");
@@ -210,7 +210,7 @@ fn files_are_found_by_their_content_and_what_is_left_out_is_named() {
 
 #[test]
 fn an_aof_that_is_cut_before_whole_commands_is_no_success() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let (node, data) = (&cluster[0], folder(&cluster, "data"));
     write_in(&data, &AOF, "SET a 1\nSET bb 2\nMULTI\nSET ccc 3\nSET d 4\nEXEC");
     let last = data.join("appendonlydir/appendonly.aof.1.incr.aof");
@@ -229,7 +229,7 @@ fn an_aof_that_is_cut_before_whole_commands_is_no_success() {
 
 #[test]
 fn files_without_keys_and_wrong_files_are_no_success() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let (node, data) = (&cluster[0], folder(&cluster, "data"));
     let (dump, refused) = (data.join("dump.rdb"), |path: &Path, why| {
         Recipe::of(path, node, &[], &[why]).run(1, &["nothing was moved"]);
@@ -251,7 +251,7 @@ fn files_without_keys_and_wrong_files_are_no_success() {
 
 #[test]
 fn a_server_that_has_not_loaded_its_files_is_refused() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let node = &cluster[0];
     let refused = |folder: &Path, flags, why| {
         let redis = start_in("redis-server", folder, flags);
@@ -302,7 +302,7 @@ fn a_server_that_has_not_loaded_its_files_is_refused() {
 // Tier: long
 #[test]
 fn a_recipe_names_the_servers_that_read_a_file() {
-    let cluster = Cluster::start(1, &FLAGS);
+    let cluster = Cluster::start(1, &REDIS_MODE);
     let (Some(redis_7), Some(redis_8), Some(valkey)) = (
         optional_program("redis-7.4", "redis-server"),
         optional_program("redis-8.8", "redis-server"),

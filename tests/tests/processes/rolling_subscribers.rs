@@ -1,10 +1,9 @@
 //! An orderly restart disconnects no subscriber of another node. `pubsub` has the kills and cuts, which do.
 
-use crate::blocking::{next, send};
-use crate::journals::{client, converse};
-use crate::stock_clients::run;
 use kvorum_tests::cluster::{Cluster, Status};
+use kvorum_tests::conversation::{client, converse, next, send};
 use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::programs::run;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use rustix::process::Signal;

@@ -1,13 +1,14 @@
 //! What a scheduled backup needs: a stream, a user that may do nothing else, a metric, and a restore into a running cluster.
 
-use crate::backup::{ask, bytes_of, done, refused, text};
-use crate::from_redis::{all_types_in, write_all_types};
-use crate::journals::{client, converse};
-use crate::users::play;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::{done, refused};
+use kvorum_tests::conversation::{ask_until_done, client, converse, play};
+use kvorum_tests::dataset::bytes_of;
 use kvorum_tests::http;
 use kvorum_tests::load::{Load, Plan};
 use kvorum_tests::node::{Node, binary, complaint, kvorum};
+use kvorum_tests::programs::text;
+use kvorum_tests::redis::{all_types_in, write_all_types};
 use kvorum_tests::resp::Reply;
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
@@ -50,7 +51,7 @@ fn a_backup_under_load_goes_through_a_pipe_into_five_nodes_of_which_none_could_h
         ["0", "1", "2", "5"].map(|number| client(&old[0], number));
     for number in 0..VALUE_COUNT {
         let client = if number % 8 == 0 { &mut strong } else { &mut plain };
-        ask(
+        ask_until_done(
             client,
             &[b"SET", &bytes_of(number, 9), &bytes_of(number, VALUE_BYTES), b"PXAT", b"4000000000000"],
         );
@@ -59,13 +60,16 @@ fn a_backup_under_load_goes_through_a_pipe_into_five_nodes_of_which_none_could_h
     let elements: Vec<String> = (0..500).map(|number| number.to_string()).collect();
     for key in (0..20).map(|number| format!("list{number}")) {
         let words = ["RPUSH", &key].into_iter().chain(elements.iter().map(String::as_str));
-        ask(&mut strong, &words.map(str::as_bytes).collect::<Vec<_>>());
+        ask_until_done(&mut strong, &words.map(str::as_bytes).collect::<Vec<_>>());
     }
-    ask(&mut siblings, &[b"SET", b"cart", b"empty"]);
-    let seen =
-        ask(&mut siblings, &[b"KV.GET", b"cart", b"WITHCONTEXT"]).field("context").unwrap().text().unwrap();
+    ask_until_done(&mut siblings, &[b"SET", b"cart", b"empty"]);
+    let seen = ask_until_done(&mut siblings, &[b"KV.GET", b"cart", b"WITHCONTEXT"])
+        .field("context")
+        .unwrap()
+        .text()
+        .unwrap();
     for value in [b"milk", b"eggs", b"rice"] {
-        ask(&mut siblings, &[b"KV.PUT", b"cart", value, b"CONTEXT", seen.as_bytes()]);
+        ask_until_done(&mut siblings, &[b"KV.PUT", b"cart", value, b"CONTEXT", seen.as_bytes()]);
     }
     play(&mut plain, "ACL SETUSER ann on >s3cret +ping");
 
@@ -92,8 +96,8 @@ fn a_backup_under_load_goes_through_a_pipe_into_five_nodes_of_which_none_could_h
     before.assert_kept(new[0].listen);
     for (keyspace, old_client) in [("0", &mut plain), ("1", &mut strong), ("2", &mut siblings)] {
         let mut new_client = client(&new[4], keyspace);
-        let [mut keys, mut new_keys] =
-            [&mut *old_client, &mut new_client].map(|client| ask(client, &[b"KEYS", b"*"]).items().to_vec());
+        let [mut keys, mut new_keys] = [&mut *old_client, &mut new_client]
+            .map(|client| ask_until_done(client, &[b"KEYS", b"*"]).items().to_vec());
         for keys in [&mut keys, &mut new_keys] {
             keys.retain(|key| !key.text().unwrap().starts_with("during"));
             keys.sort_by_key(|key| format!("{key:?}"));
@@ -104,11 +108,15 @@ fn a_backup_under_load_goes_through_a_pipe_into_five_nodes_of_which_none_could_h
             let read: &[&[u8]] =
                 if key.starts_with(b"list") { &[b"LRANGE", &key, b"0", b"-1"] } else { &[b"KV.GET", &key] };
             for words in [read, &[b"PEXPIRETIME", &key]] {
-                assert!(ask(old_client, words) == ask(&mut new_client, words), "{}", key.escape_ascii());
+                assert!(
+                    ask_until_done(old_client, words) == ask_until_done(&mut new_client, words),
+                    "{}",
+                    key.escape_ascii()
+                );
             }
         }
     }
-    assert_eq!(ask(&mut client(&new[0], "2"), &[b"KV.GET", b"cart"]).items().len(), 3);
+    assert_eq!(ask_until_done(&mut client(&new[0], "2"), &[b"KV.GET", b"cart"]).items().len(), 3);
     assert!(all_types_in(&mut client(&new[1], "5")) == all_types_in(&mut single));
     assert!(
         done(&["keyspace", "list", "--admin", &new[0].url()])
@@ -121,7 +129,9 @@ fn a_backup_under_load_goes_through_a_pipe_into_five_nodes_of_which_none_could_h
 fn a_stream_that_is_cut_off_is_refused_and_a_cluster_with_keys_is_left_alone() {
     let (old, new) = (Cluster::start(1, &FLAGS), Cluster::start(1, &FLAGS));
     let (mut source, url) = (old[0].client(), new[0].url());
-    (0..10).for_each(|number| _ = ask(&mut source, &[b"SET", &[number], &bytes_of(number.into(), 100_000)]));
+    (0..10).for_each(|number| {
+        _ = ask_until_done(&mut source, &[b"SET", &[number], &bytes_of(number.into(), 100_000)])
+    });
     let stream = stream_of(&["--admin", &old[0].url()]);
     let mut node = Node::new(old.root(), "restored", &[]);
     let data = node.data.clone();
@@ -146,11 +156,11 @@ fn a_stream_that_is_cut_off_is_refused_and_a_cluster_with_keys_is_left_alone() {
     let file = old.root().join("stream");
     std::fs::write(&file, &stream).unwrap();
     let again = ["restore", text(&file), "--into-cluster", "--admin", &url, "--overwrite"];
-    ask(&mut new[0].client(), &[b"SET", &[0], b"newer"]);
+    ask_until_done(&mut new[0].client(), &[b"SET", &[0], b"newer"]);
     refused(&again[..5], "keyspace 0 of the cluster is not empty");
-    assert_eq!(ask(&mut new[0].client(), &[b"GET", &[0]]), Reply::bulk("newer"));
+    assert_eq!(ask_until_done(&mut new[0].client(), &[b"GET", &[0]]), Reply::bulk("newer"));
     done(&again);
-    assert_eq!(ask(&mut new[0].client(), &[b"STRLEN", &[0]]), Reply::Integer(100_000));
+    assert_eq!(ask_until_done(&mut new[0].client(), &[b"STRLEN", &[0]]), Reply::Integer(100_000));
     let other = Cluster::start(1, &[&FLAGS[..], &["--mode", "strong"]].concat());
     refused(
         &["restore", text(&file), "--into-cluster", "--admin", &other[0].url()],

@@ -1,29 +1,19 @@
 //! The Sentinel port. `queues` and `recipes` have real clients that fail over through it.
 
-use crate::access::certificates;
-use crate::clocks::{make_shiftable, shift};
-use crate::stock_clients::run;
+use kvorum_tests::clocks::{make_shiftable, shift};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::certificates;
 use kvorum_tests::network::far::{FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address};
+use kvorum_tests::programs::run;
 use kvorum_tests::resp::{Client, Reply};
+use kvorum_tests::sentinel::{VARIABLE, sentinel_address, start_with_sentinels};
 use kvorum_tests::wait::until_true;
 use kvorum_tests::{http, say};
 use rustix::process::Signal;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-
-const VARIABLE: &str = "KVORUM_LISTEN_SENTINEL";
-
-pub fn start_with_sentinels(count: usize, flags: &[&str]) -> Cluster {
-    Cluster::empty()
-        .start_with(count, flags, |node| node.variables.push((VARIABLE, free_address().to_string())))
-}
-
-pub fn sentinel_address(node: &Node) -> SocketAddr {
-    node.variables.iter().find(|(name, _)| *name == VARIABLE).unwrap().1.parse().unwrap()
-}
 
 fn connect(node: &Node) -> Client {
     Client::connect(sentinel_address(node), PATIENCE).unwrap()

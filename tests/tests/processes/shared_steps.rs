@@ -2,10 +2,8 @@
 //!
 //! Tier: quick
 
-use crate::journals::converse;
-use crate::one_redis::FLAGS;
-use crate::transactions::pipeline;
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::conversation::{converse, pipeline, send};
 use kvorum_tests::resp::Reply;
 use std::collections::BTreeSet;
 
@@ -24,7 +22,7 @@ fn assert_rising(times: &[Reply]) {
 
 #[test]
 fn read_only_scripts_take_no_step_and_see_the_last_write() {
-    let cluster = Cluster::start(3, &FLAGS);
+    let cluster = Cluster::start(3, &REDIS_MODE);
     let mut clients = [0, 1, 2].map(|index| cluster[index].client());
     for value in 0..20 {
         converse(&mut clients[value % 3], &format!("SET other {value} => OK"));
@@ -41,7 +39,7 @@ fn read_only_scripts_take_no_step_and_see_the_last_write() {
 #[test]
 fn time_rises_from_call_to_call() {
     // In a ring the client's node runs these scripts, and otherwise a step does.
-    for flags in [&FLAGS[..], &FLAGS[..4]] {
+    for flags in [&REDIS_MODE[..], &REDIS_MODE[..4]] {
         let cluster = Cluster::start(1, flags);
         let client = &mut cluster[0].client();
         for command in [TIME_SCRIPT, "TIME"] {
@@ -58,7 +56,7 @@ fn time_rises_from_call_to_call() {
 
 #[test]
 fn time_does_not_go_back_between_nodes_that_share_a_clock() {
-    let cluster = Cluster::start(2, &FLAGS);
+    let cluster = Cluster::start(2, &REDIS_MODE);
     for node in [&cluster[0], &cluster[1]] {
         assert_rising(&pipeline(&mut node.client(), &["TIME", TIME_SCRIPT].repeat(50)));
     }
@@ -66,7 +64,7 @@ fn time_does_not_go_back_between_nodes_that_share_a_clock() {
 
 #[test]
 fn each_command_draws_its_own_random_numbers() {
-    let cluster = Cluster::start(3, &FLAGS);
+    let cluster = Cluster::start(3, &REDIS_MODE);
     let client = &mut cluster[1].client();
     let fill = "for i = 1, 100 do redis.call('SADD', 's', i) redis.call('HSET', 'h', i, i) \
                 redis.call('ZADD', 'z', i, i) redis.call('SET', i, i) end";
@@ -80,7 +78,7 @@ fn each_command_draws_its_own_random_numbers() {
         "EVAL return(redis.call('SRANDMEMBER','s')) 0",
         "EVAL return(tostring(math.random(100))) 0",
     ] {
-        clients.iter_mut().for_each(|client| crate::blocking::send(client, command));
+        clients.iter_mut().for_each(|client| send(client, command));
         let concurrent = clients.iter_mut().map(|client| client.receive().unwrap()).collect();
         for replies in [concurrent, pipeline(client, &[command; 50])] {
             // 50 fair draws give about 40 values. Fewer than 20 have a chance below one in 10^15.
@@ -93,7 +91,7 @@ fn each_command_draws_its_own_random_numbers() {
 // Tier: ci
 #[test]
 fn watches_of_a_deleted_key_share_steps() {
-    let cluster = Cluster::start(3, &FLAGS);
+    let cluster = Cluster::start(3, &REDIS_MODE);
     let client = &mut cluster[0].client();
     converse(client, "SET other 1 => OK");
     let mut steps_with = |watch: &str| {

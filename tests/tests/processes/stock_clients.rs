@@ -2,27 +2,9 @@
 //! them.
 
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::programs::{root, run};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::say;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-
-/// The project's folder.
-pub fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_path_buf()
-}
-
-/// Runs a client and returns what it printed.
-pub fn run(program: impl AsRef<Path>, args: &[&str]) -> String {
-    let program = program.as_ref();
-    let output = Command::new(program).args(args).current_dir(root()).stdin(Stdio::null()).output();
-    let output = output.unwrap_or_else(|error| {
-        panic!("{} {error}: `tests/tools/need.sh redis-cli venv node clients` gets it", program.display())
-    });
-    let (out, complaint) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{} {args:?}: {}\n{out}\n{complaint}", program.display(), output.status);
-    out.into_owned()
-}
 
 #[test]
 fn programs_that_need_a_strong_database_work_unchanged() {

@@ -1,11 +1,9 @@
 //! Readers get through backlogs that exceed the limits of one transaction: its answer, its step and its time.
 
-use crate::full_disk::noise;
-use crate::journals::{client, converse};
-use crate::slow_syncs::SlowSyncs;
-use crate::transactions::pipeline;
-use crate::users::{ask, play};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{ask, client, converse, pipeline, play};
+use kvorum_tests::dataset::noise;
+use kvorum_tests::disks::SlowSyncs;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::short_or_long;
 use std::time::Duration;

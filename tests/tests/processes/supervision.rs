@@ -1,7 +1,7 @@
 //! What systemd, a container runtime and a log collector get from a node. `make dist-check` tests the packages themselves.
 
-use super::stock_clients::{root, run};
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, kvorum};
+use kvorum_tests::programs::{root, run};
 use kvorum_tests::wait::until;
 use serde_json::Value;
 use std::os::unix::net::UnixDatagram;

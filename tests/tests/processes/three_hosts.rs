@@ -1,10 +1,10 @@
 //! A cluster as `docs/operate/install.md` sets it up: three hosts, TLS on all ports, and a password.
 
-use super::stock_clients::run;
 use kvorum_tests::cluster::Status;
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::network::switch::{Host, hosts};
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint};
+use kvorum_tests::programs::run;
 use kvorum_tests::say;
 use kvorum_tests::wait::until;
 use std::path::{Path, PathBuf};

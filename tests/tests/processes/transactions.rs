@@ -1,35 +1,14 @@
 //! Transactions, scripts and pipelines: what is one step, what shares syncs, and who waits for whom.
 
-use crate::commands::info;
-use crate::journals::converse;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{INCR, converse, info, pipeline, send_all, strict_client};
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use rustix::process::Signal;
 use std::time::Duration;
 
-// Scripts have tabs for spaces, which separate the words of a command here.
-pub const INCR: &str = "return\tredis.call('incr',KEYS[1])";
 const ENDLESS: &str = "while(true)do\tend";
-
-pub fn client(node: &Node, database: &str) -> Client {
-    let mut client = node.client();
-    assert_eq!(client.ask(&["SELECT", database]).unwrap(), Reply::ok());
-    client
-}
-
-pub fn send(client: &mut Client, lines: &[impl AsRef<str>]) {
-    for line in lines {
-        client.push(&line.as_ref().split(' ').map(str::as_bytes).collect::<Vec<_>>());
-    }
-    client.flush().unwrap();
-}
-
-pub fn pipeline(client: &mut Client, lines: &[impl AsRef<str>]) -> Vec<Reply> {
-    send(client, lines);
-    lines.iter().map(|_| client.receive().unwrap()).collect()
-}
 
 /// The answer to `EXEC`.
 fn exec(client: &mut Client, lines: &[impl AsRef<str>]) -> Reply {
@@ -54,7 +33,7 @@ fn a_transaction_on_one_key_is_one_step_also_with_scripts_and_commands_for_sever
     ];
     std::thread::scope(|scope| {
         for (index, (middle, wanted)) in middles.iter().enumerate() {
-            let mut client = client(&cluster[index % 3], "1");
+            let mut client = strict_client(&cluster[index % 3], "1");
             scope.spawn(move || {
                 for _ in 0..40 {
                     let answer = exec(&mut client, &["INCR k", middle, "DEL k k"]);
@@ -71,7 +50,7 @@ fn a_transaction_on_one_key_is_one_step_also_with_scripts_and_commands_for_sever
     // Each of these changes the key, so they conflict and run again.
     let script = format!("EVAL {INCR} 1 n");
     let count = |node: &Node| {
-        let mut client = client(node, "1");
+        let mut client = strict_client(node, "1");
         let answers = (0..40).map(|_| exec(&mut client, &[script.as_str(), "INCR n"]));
         let done = answers.filter(|answer| !answer.error().starts_with("TRYAGAIN"));
         done.map(|answer| answer.items().iter().map(|item| item.integer().unwrap()).collect()).collect()
@@ -88,7 +67,7 @@ fn a_transaction_on_one_key_is_one_step_also_with_scripts_and_commands_for_sever
 #[test]
 fn a_transaction_with_a_script_depends_on_watch_and_on_versions() {
     let cluster = Cluster::start(1, &[]);
-    let (mut one, mut other) = (client(&cluster[0], "1"), client(&cluster[0], "1"));
+    let (mut one, mut other) = (strict_client(&cluster[0], "1"), strict_client(&cluster[0], "1"));
     let script = format!("EVAL {INCR} 1 k");
     pipeline(&mut one, &["SET k 1", "WATCH k"]);
     assert_eq!(exec(&mut one, &[script.as_str(), "INCR k"]), integers(&[2, 3]));
@@ -115,7 +94,7 @@ fn commands_on_several_keys_keep_their_order_for_each_key_and_share_syncs() {
         assert!(syncs < 250.0, "500 changes or more took {syncs} syncs");
     };
     for database in ["0", "1"] {
-        let mut client = client(&cluster[0], database);
+        let mut client = strict_client(&cluster[0], database);
         let of_key = |key| {
             ["SET # a", "EXPIRE # 100", "GET #", "DEL #"].map(|line| line.replace('#', &format!("k{key}")))
         };
@@ -134,7 +113,7 @@ fn commands_on_several_keys_keep_their_order_for_each_key_and_share_syncs() {
         );
     }
 
-    let mut client = client(&cluster[0], "1");
+    let mut client = strict_client(&cluster[0], "1");
     let scripts: Vec<String> = (0..500).map(|key| format!("EVAL {INCR} 1 s{key}")).collect();
     shares_syncs(&mut || assert_eq!(exec(&mut client, &scripts), integers(&[1; 500])));
     let counts: Vec<i64> = (1..=500).collect();
@@ -153,7 +132,7 @@ fn commands_on_several_keys_keep_their_order_for_each_key_and_share_syncs() {
 #[test]
 fn commands_about_the_node_run_at_exec() {
     let cluster = Cluster::start(1, &["--slowlog-log-slower-than", "0"]);
-    let mut client = client(&cluster[0], "0");
+    let mut client = strict_client(&cluster[0], "0");
     let micros = |time: &Reply| {
         time.items()
             .iter()
@@ -178,7 +157,7 @@ fn commands_about_the_node_run_at_exec() {
 fn others_are_served_between_slow_scripts() {
     const SCRIPTS: usize = 20;
     let cluster = Cluster::start(1, &["--transaction-time", "100"]);
-    let (mut slow, mut other) = (client(&cluster[0], "1"), client(&cluster[0], "1"));
+    let (mut slow, mut other) = (strict_client(&cluster[0], "1"), strict_client(&cluster[0], "1"));
     for keys in ["0", "1 k"] {
         let lines = vec![format!("EVAL {ENDLESS} {keys}"); SCRIPTS];
         let served = std::thread::scope(|scope| {
@@ -197,7 +176,7 @@ fn others_are_served_between_slow_scripts() {
 #[test]
 fn a_pause_of_the_node_does_not_count_as_time_of_a_script() {
     let cluster = Cluster::start(1, &[]);
-    let mut client = client(&cluster[0], "1");
+    let mut client = strict_client(&cluster[0], "1");
     std::thread::scope(|scope| {
         let pauses = scope.spawn(|| {
             for _ in 0..6 {
@@ -217,7 +196,7 @@ fn a_pause_of_the_node_does_not_count_as_time_of_a_script() {
 #[test]
 fn a_script_hears_why_a_command_is_refused() {
     let cluster = Cluster::start(1, &[]);
-    let mut client = client(&cluster[0], "1");
+    let mut client = strict_client(&cluster[0], "1");
     client.ask(&["SET", "k", &"x".repeat(1 << 20)]).unwrap();
     for (script, wanted) in [
         ("redis.call('lcs', 'k', 'a')", "ERR unsupported command 'lcs': "),
@@ -240,7 +219,7 @@ fn info_names_a_cluster_only_in_database_0() {
         ("0", ["redis_mode:cluster", "cluster_enabled:1"]),
         ("1", ["redis_mode:standalone", "cluster_enabled:0"]),
     ] {
-        let info = client(&cluster[0], database).ask(&["INFO"]).unwrap().text().unwrap();
+        let info = strict_client(&cluster[0], database).ask(&["INFO"]).unwrap().text().unwrap();
         assert!(wanted.iter().all(|line| info.lines().any(|said| said == *line)), "{info}");
     }
 }
@@ -248,14 +227,14 @@ fn info_names_a_cluster_only_in_database_0() {
 #[test]
 fn after_a_pause_strong_changes_are_carried_out_only_for_clients_that_still_wait() {
     let cluster = Cluster::start(1, &["--request-time", "30000"]);
-    let [mut waiting, mut gone] = [(); 2].map(|()| client(&cluster[0], "1"));
+    let [mut waiting, mut gone] = [(); 2].map(|()| strict_client(&cluster[0], "1"));
     let script = format!("EVAL {INCR} 1 k");
     // So that the node is not stopped in a turn that serves those two.
-    client(&cluster[0], "1");
+    strict_client(&cluster[0], "1");
     cluster[0].signal(Signal::STOP);
     let lines = ["INCR k", &script, "MSET a 1 b 2"];
-    send(&mut waiting, &lines);
-    send(&mut gone, &["SET late 1", "MSET later 1 latest 1"]);
+    send_all(&mut waiting, &lines);
+    send_all(&mut gone, &["SET late 1", "MSET later 1 latest 1"]);
     gone.stream().shutdown(std::net::Shutdown::Write).unwrap();
     std::thread::sleep(Duration::from_millis(800));
     cluster[0].signal(Signal::CONT);
@@ -272,7 +251,7 @@ fn after_a_pause_strong_changes_are_carried_out_only_for_clients_that_still_wait
 #[test]
 fn a_key_that_is_renewed_in_time_is_never_read_as_absent() {
     let cluster = Cluster::start(3, &["--request-time", "30000"]);
-    let [mut reader, mut holder, mut counter] = [(); 3].map(|()| client(&cluster[0], "1"));
+    let [mut reader, mut holder, mut counter] = [(); 3].map(|()| strict_client(&cluster[0], "1"));
     let signal = |signal| [1, 2].map(|index| cluster[index].signal(signal));
     // Until this node has proposed in time, which it does for a third of the keys.
     let (mut renewed, mut counted) = (0, 0);
@@ -285,10 +264,10 @@ fn a_key_that_is_renewed_in_time_is_never_read_as_absent() {
             &[format!("SET {key} holder PX {ttl_ms}"), format!("SET {hits} 5 PX {ttl_ms}")],
         );
         signal(Signal::STOP);
-        send(&mut reader, &[format!("GET {key}")]);
+        send_all(&mut reader, &[format!("GET {key}")]);
         std::thread::sleep(Duration::from_millis(5));
-        send(&mut holder, &[format!("PEXPIRE {key} 600000")]);
-        send(&mut counter, &["MULTI", &format!("INCR {hits}"), &format!("GET {hits}"), "EXEC"]);
+        send_all(&mut holder, &[format!("PEXPIRE {key} 600000")]);
+        send_all(&mut counter, &["MULTI", &format!("INCR {hits}"), &format!("GET {hits}"), "EXEC"]);
         std::thread::sleep(Duration::from_millis(ttl_ms + 20));
         signal(Signal::CONT);
         let read = reader.receive().unwrap();
@@ -310,7 +289,7 @@ fn a_key_that_is_renewed_in_time_is_never_read_as_absent() {
 #[test]
 fn rename_moves_a_value_with_its_expiry_and_loses_no_write_to_the_source() {
     let cluster = Cluster::start(3, &["--request-time", "30000"]);
-    let mut mover = client(&cluster[0], "1");
+    let mut mover = strict_client(&cluster[0], "1");
     let lines =
         ["SET a 1 PXAT 99999999999999", "SET b 2", "RENAME a b", "MGET a b", "PEXPIRETIME b", "RENAME b b"];
     let moved = Reply::Array(vec![Reply::Null, Reply::bulk("1")]);
@@ -325,7 +304,7 @@ fn rename_moves_a_value_with_its_expiry_and_loses_no_write_to_the_source() {
     assert!(is_error(&cluster[0].client().ask(&["RENAME", "a", "b"]).unwrap(), "NOAPSAFE"));
 
     // Each increment ends up in one of the targets, or stays in the source.
-    let mut counter = client(&cluster[1], "1");
+    let mut counter = strict_client(&cluster[1], "1");
     let mut sum = 0;
     std::thread::scope(|scope| {
         let counting = scope.spawn(move || {
@@ -351,7 +330,7 @@ fn is_error(reply: &Reply, words: &str) -> bool {
 fn a_watch_notices_a_key_that_came_and_went_and_no_other_deletion() {
     for count in [1, 3] {
         let cluster = Cluster::start(count, &[]);
-        let (mut one, mut other) = (client(&cluster[0], "1"), client(&cluster[count - 1], "1"));
+        let (mut one, mut other) = (strict_client(&cluster[0], "1"), strict_client(&cluster[count - 1], "1"));
         let commit = |answer: &str| format!("MULTI => OK\nSET {{q}}done 1 => QUEUED\nEXEC => {answer}");
         for (between, answer) in [
             ("ZADD {q}due 1 job => 1\nZREM {q}due job => 1", "nil"),
@@ -368,7 +347,7 @@ fn a_watch_notices_a_key_that_came_and_went_and_no_other_deletion() {
 /// Watches keys that have expired, and runs each transaction once its key is removed.
 fn check_that_an_expired_key_does_not_abort(node_count: usize) {
     let cluster = Cluster::start(node_count, &[]);
-    let mut client = client(&cluster[0], "1");
+    let mut client = strict_client(&cluster[0], "1");
     let count_of = |node: &Node| info(&mut node.client(), "expired_keys").parse::<u32>().unwrap();
     let removed_count = || cluster.nodes.iter().map(count_of).max().unwrap();
     // In some rounds the sweep may come before the `WATCH`.
@@ -396,7 +375,8 @@ fn a_key_that_expired_before_its_watch_has_not_changed_on_one_node() {
 #[test]
 fn a_transaction_with_a_command_that_is_too_large_to_read_is_discarded() {
     let cluster = Cluster::start(1, &[]);
-    let (mut client, large) = (client(&cluster[0], "1"), format!("SET {{t}}b {}", "x".repeat(17 << 20)));
+    let (mut client, large) =
+        (strict_client(&cluster[0], "1"), format!("SET {{t}}b {}", "x".repeat(17 << 20)));
     let answers = pipeline(&mut client, &["MULTI", "SET {t}a 1", &large, "EXEC", "GET {t}a"]);
     assert!(answers[2].error().contains("are taken"), "{:?}", answers[2]);
     assert!(answers[3].error().starts_with("EXECABORT"), "{:?}", answers[3]);

@@ -1,9 +1,9 @@
 //! What lets nodes run where nobody types a second command or sends a signal, as on Kubernetes.
 
-use crate::last_copies::wait_logged;
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, free_address, kvorum};
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until_true;
 use std::fs;

@@ -1,9 +1,7 @@
 //! Commands that read keys which they do not name: `KEYS`, `SCAN` and `DBSIZE` in transactions, and `SORT` with patterns.
 
-use crate::journals::{client, converse, shown};
-use crate::transactions::pipeline;
-use crate::users::play;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{client, converse, pipeline, play, shown};
 use kvorum_tests::node::{PATIENCE, kvorum};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until_true;

@@ -1,38 +1,18 @@
 //! Nodes of other versions at the peer port: those of the released commits are refused in words by a new
 //! cluster, and one of the next protocol is taken. Sockets of the test play them.
 
-use super::problems::wait_problem;
-use kvorum_core::message::{ControlMessage, Frame, Hello, PeerMessage, Protocols, split_frame};
+use kvorum_core::message::{ControlMessage, Hello, PeerMessage, Protocols, split_frame};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, free_address, kvorum};
+use kvorum_tests::peer::{frame, released_hello, say_to};
+use kvorum_tests::problems::wait_problem;
 use kvorum_tests::wait::until_true;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
-
-/// The hello of a node without a cluster, as a released commit writes it. That of protocol 1 has no `newest`.
-pub fn released_hello(name: &str, store: u64, newest: Option<u8>) -> Vec<u8> {
-    let (oldest, lineage_and_member) = ([if newest >= Some(5) { 5 } else { 1 }, 0], [0; 12]);
-    let newest = newest.map_or(Vec::new(), |newest| vec![newest, 0]);
-    let name = [&[name.len() as u8], name.as_bytes()].concat();
-    frame(&[&b"KVOR"[..], &oldest, &lineage_and_member, &store.to_le_bytes(), &name, &newest].concat())
-}
-
-fn frame(payload: &[u8]) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    Frame::encode(&mut bytes, 0, |bytes| bytes.extend_from_slice(payload));
-    bytes
-}
-
-pub fn say_to(node: &Node, bytes: &[u8]) -> TcpStream {
-    let mut stream = TcpStream::connect(node.peer).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    stream.write_all(bytes).unwrap();
-    stream
-}
 
 #[test]
 fn the_hello_of_each_released_commit_is_refused_in_words() {

@@ -3,6 +3,7 @@
 //! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{ask, play};
 use kvorum_tests::http::{self, WebSocket};
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
@@ -13,20 +14,6 @@ use std::net::Shutdown;
 const FLAGS: &[&str] = &["--partitions", "64"];
 /// The SHA-256 of "password".
 const SHA256: &str = "5e884898da28047151d0e56f8dc6292773603d0d6aabbdd62a11ef721d1542d8";
-
-pub fn ask(client: &mut Client, line: &str) -> Reply {
-    client.ask(&line.split(' ').collect::<Vec<_>>()).unwrap()
-}
-
-/// Sends each line. Behind ` -> ` stands the code of its error; a line without one must succeed.
-#[track_caller]
-pub fn play(client: &mut Client, script: &str) {
-    for line in script.lines().map(str::trim) {
-        let (command, code) = line.split_once(" -> ").unwrap_or((line, ""));
-        let reply = ask(client, command);
-        assert_eq!(reply.error().split(' ').next(), Some(code), "{line}: {reply:?}");
-    }
-}
 
 fn logged_in(node: &Node, pair: &str) -> Client {
     let mut client = node.client();

@@ -2,8 +2,8 @@
 //!
 //! Tier: quick
 
-use super::users::{ask, play};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::{ask, play};
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;

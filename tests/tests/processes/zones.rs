@@ -1,12 +1,12 @@
 //! A cluster in three zones outlives any one of them, and its leaders stay in the zones that are chosen.
 
-use crate::last_copies::{expect, node_command, set, start, wait_down, wait_logged};
-use crate::problems::{wait_no_problems, wait_problem};
-use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster::{Cluster, start};
+use kvorum_tests::command_line::node_command;
 use kvorum_tests::dataset::{self, count_of};
 use kvorum_tests::http;
-use kvorum_tests::keys::for_keys;
+use kvorum_tests::keys::{expect, for_keys, set};
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::problems::{wait_down, wait_logged, wait_no_problems, wait_problem};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
 

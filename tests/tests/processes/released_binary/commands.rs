@@ -4,8 +4,8 @@
 //! it must show the release's behaviour or a refusal, and released nodes must read the same result.
 
 use super::writers::{STRONG, connect};
-use crate::backup::done;
-use crate::journals::{converse, shown};
+use kvorum_tests::command_line::done;
+use kvorum_tests::conversation::{converse, pipeline, shown};
 use kvorum_tests::node::{Node, PATIENCE, binary};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
@@ -61,10 +61,7 @@ fn a_topology_reaches_all(Trial { nodes, through, name }: &Trial<'_>) {
 fn pipelined_reads_are_answered(Trial { through, name, .. }: &Trial<'_>) {
     let (mut client, key) = (connect(through.listen, STRONG).unwrap(), format!("read-{name}"));
     assert_eq!(client.ask(&["SET", &key, "milk"]).unwrap(), Reply::ok());
-    let answers = crate::transactions::pipeline(
-        &mut client,
-        &["WATCH", "GET", "STRLEN"].map(|it| format!("{it} {key}")),
-    );
+    let answers = pipeline(&mut client, &["WATCH", "GET", "STRLEN"].map(|it| format!("{it} {key}")));
     assert_eq!(answers, [Reply::ok(), Reply::bulk("milk"), Reply::Integer(4)]);
 }
 

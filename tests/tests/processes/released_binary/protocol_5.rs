@@ -5,12 +5,11 @@
 
 use super::writers::{AVAILABLE, STRONG, Writers, connect};
 use super::{FORMER, OLDER, assert_nothing_lost, released, start_released, start_upgraded, wait_status_line};
-use crate::last_copies::wait_logged;
-use crate::problems::wait_problem;
-use crate::transactions::pipeline;
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::pipeline;
 use kvorum_tests::http;
 use kvorum_tests::node::{PATIENCE, binary};
+use kvorum_tests::problems::{wait_logged, wait_problem};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::{until, until_true};
 use std::path::Path;
