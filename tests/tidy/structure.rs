@@ -1,6 +1,7 @@
-//! The structure of the Rust code: imports inside a folder point one way, and a type's methods stay together.
+//! The structure of the Rust code: imports inside a folder point one way, process tests do not import each other, and a type's
+//! methods stay together.
 //!
-//! Both checks read text that rustfmt has formatted. They follow no re-export and expand no macro.
+//! The checks read text that rustfmt has formatted. They follow no re-export and expand no macro.
 
 use super::{code_lines, fail, files, is_test_file, read};
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,6 +45,8 @@ const FOLDERS: &[Folder] = &[
         .routers("completions config")
         .banned("crate::admin crate::reactor"),
 ];
+
+const PROCESS_TESTS: &str = "tests/tests/processes/";
 
 /// The most files in which a type may have inherent `impl` blocks.
 const IMPL_FILE_COUNT_MAX: usize = 2;
@@ -293,6 +296,19 @@ fn layer_problems(folder: &Folder, sources: &[Source]) -> Vec<String> {
     problems
 }
 
+/// Finds where a file of the process tests imports from another test file. It may use its own submodules.
+fn test_import_problems(file: &str, text: &str) -> Vec<String> {
+    // The suite is a crate of its own.
+    let source = Source { file: file.replace(PROCESS_TESTS, "processes/src/"), text: text.into() };
+    let own = module_of(&source.file);
+    let foreign = paths(&source).into_iter().filter(|(_, path)| path.get(1) != own.get(1));
+    foreign
+        .map(|(line, _)| {
+            format!("{file}:{line}: this imports another test file: move what they share to tests/src")
+        })
+        .collect()
+}
+
 /// Moves `at` behind the angle brackets that open there, if any do.
 fn skip_generics(tokens: &[Token<'_>], at: &mut usize) {
     let mut depth = 0;
@@ -395,6 +411,28 @@ fn the_layers_of_a_folder_import_only_earlier_ones() {
 #[test]
 fn the_methods_of_a_type_stand_in_at_most_two_files() {
     fail(&impl_problems(&product_sources(), SPREAD_TYPES));
+}
+
+#[test]
+fn process_tests_do_not_import_each_other() {
+    let files = files().into_iter().map(|file| file.display().to_string());
+    let files = files.filter(|file| file.starts_with(PROCESS_TESTS) && file.ends_with(".rs"));
+    fail(&files.flat_map(|file| test_import_problems(&file, &read(file.as_ref()))).collect::<Vec<_>>());
+}
+
+#[test]
+fn an_import_from_another_process_test_is_found() {
+    let problems = |file, text| test_import_problems(&format!("{PROCESS_TESTS}{file}"), text);
+    for (file, text) in [
+        ("a.rs", "use crate::b::fill;"),
+        ("a.rs", "use super::b;"),
+        ("a.rs", "let value = crate::b::noise(1);"),
+        ("a.rs", "use crate::*;"),
+        ("a/x.rs", "use super::super::b::fill;"),
+    ] {
+        assert_one_problem(&problems(file, text), "imports another test file");
+    }
+    fail(&problems("a/x.rs", "use super::{start, y::Y};\nuse crate::a::z;\nuse kvorum_tests::keys::set;"));
 }
 
 /// Makes up files under `core/src`.
