@@ -1,14 +1,9 @@
 //! Backups of released builds are verified and restored.
 
 use crate::folders::Folders;
+use kvorum_tests::command_line::done;
 use kvorum_tests::folders::{Group, Kind, Row, ask};
-use kvorum_tests::node::{complaint, kvorum};
 use kvorum_tests::resp::Reply;
-
-fn done(args: &[&str]) {
-    let output = kvorum(args);
-    assert!(output.status.success(), "{args:?}: {}", complaint(&output));
-}
 
 #[test]
 fn a_backup_of_format_1_becomes_a_cluster_that_holds_all_of_it() {

@@ -2,6 +2,7 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::{ask, play};
+use kvorum_tests::disks::lose_disk;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum, set_password};
 use kvorum_tests::problems::wait_logged;
@@ -97,8 +98,7 @@ fn only_its_folder_lets_a_node_return_without_the_password() {
     assert_eq!(ask(&mut logged_in(&cluster[2], "mine"), "GET k"), Reply::bulk("v"));
 
     // At the member's own address, where the others keep sending.
-    cluster[2].kill();
-    fs::remove_dir_all(&cluster[2].data).unwrap();
+    lose_disk(&mut cluster[2]);
     assert_refused(&cluster, 2, &[], "has a wrong password");
     set_password(&mut cluster[2], "right");
     cluster.spawn(2);

@@ -4,10 +4,9 @@ use kvorum_tests::cluster::Cluster;
 use kvorum_tests::command_line::done;
 use kvorum_tests::conversation::play;
 use kvorum_tests::http;
-use kvorum_tests::node::PATIENCE;
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::programs::text;
 use kvorum_tests::resp::Reply;
-use kvorum_tests::wait::until_true;
 
 #[test]
 fn changes_and_refusals_are_logged_with_user_and_address() {
@@ -58,7 +57,7 @@ fn changes_and_refusals_are_logged_with_user_and_address() {
     done(&[&["keyspace", "create", "2"][..], &as_root].concat());
     done(&[&["node", "zone", "n1", "east", "--yes"][..], &as_root].concat());
 
-    until_true(PATIENCE, "the last line is written", || node.log().contains("zone=east"));
+    wait_logged(node, "zone=east");
     let log = node.log();
     for line in [
         "user default, set user root",

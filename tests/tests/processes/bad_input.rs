@@ -7,6 +7,7 @@ use kvorum_core::message::{ControlMessage, Frame, Hello, Introduction, PeerMessa
 use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::conversation::{client, converse};
 use kvorum_tests::node::{Node, PATIENCE, complaint};
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::{until, until_true};
 use kvorum_tests::{http, say};
@@ -233,7 +234,7 @@ fn garbage_on_the_peer_port_is_hung_up_on_and_logged() {
     let mut bytes = hello(0, None, "stranger", 77);
     Frame::encode(&mut bytes, 1, |bytes| bytes.extend_from_slice(&[0xff; 40]));
     says_to_peer(cluster[0].peer, &bytes);
-    until_true(PATIENCE, "the log names it", || cluster[0].log().contains("does not speak Kvorum"));
+    wait_logged(&cluster[0], "does not speak Kvorum");
     assert_serves(&cluster[0]);
 }
 
@@ -250,9 +251,7 @@ fn a_node_of_another_cluster_is_named_and_changes_nothing() {
     });
     let mut stream = TcpStream::connect(cluster[0].peer).unwrap();
     stream.write_all(&bytes).unwrap();
-    until_true(PATIENCE, "the log says why", || {
-        cluster[0].log().contains("node 'foreign' belongs to another cluster")
-    });
+    wait_logged(&cluster[0], "node 'foreign' belongs to another cluster");
     assert_eq!(Status::of(&cluster[0].url()).unwrap().nodes.len(), 1);
     assert_serves(&cluster[0]);
 }

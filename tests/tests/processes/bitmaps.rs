@@ -1,7 +1,7 @@
 //! Bitmaps of up to 2³² bits stay sparse on their way through exports, backups and imports.
 
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::command_line::restored;
+use kvorum_tests::command_line::{done, restored};
 use kvorum_tests::conversation::{client, converse};
 use kvorum_tests::http;
 use kvorum_tests::import::import;
@@ -31,11 +31,6 @@ fn assert_filled(client: &mut Client, bit_count: u64) {
     offsets(bit_count).for_each(|at| client.push(&[b"GETBIT", b"seen", at.as_bytes()]));
     client.flush().unwrap();
     (0..BIT_COUNT).for_each(|_| assert_eq!(client.receive().unwrap(), Reply::Integer(1)));
-}
-
-fn done(words: &[&str]) {
-    let output = kvorum(words);
-    assert!(output.status.success(), "{words:?}: {}", complaint(&output));
 }
 
 #[test]

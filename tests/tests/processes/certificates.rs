@@ -6,6 +6,7 @@ use kvorum_tests::command_line::{certificates, done, refused};
 use kvorum_tests::conversation::converse;
 use kvorum_tests::load::{Load, Plan};
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address, kvorum};
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::programs::{run, text};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::say;
@@ -131,9 +132,7 @@ fn three_nodes_renew_and_change_their_authority_under_load_without_a_failed_requ
 
     // A key that does not fit changes nothing.
     fs::copy(office.path("old.key"), office.path("n3-tls/tls.key")).unwrap();
-    until_true(PATIENCE, "n3 says so", || {
-        cluster[2].log().contains("does not belong to the first certificate")
-    });
+    wait_logged(&cluster[2], "does not belong to the first certificate");
     wait_up(&cluster[2], &both, 3);
 
     // n3 keeps a certificate of the old authority, and loses its open links when the others drop that.
@@ -206,16 +205,14 @@ fn a_new_certificate_waits_for_a_slow_clock_and_a_distrusted_client_takes_no_job
     let clock = cluster[1].data.with_extension("clock");
     fs::write(&clock, "-10m\n").unwrap();
     cluster.spawn(1);
-    until_true(PATIENCE, "n1 knows of the slow clock", || cluster[0].log().contains("behind"));
+    wait_logged(&cluster[0], "behind");
     // It looks at the clocks once a second.
     std::thread::sleep(Duration::from_secs(2));
     office.sign("fresh", "ours/ca", "-days 9", &NODE.replace(PEER_NAME, "node.kvorum"));
     for end in ["key", "crt"] {
         fs::copy(office.path(&format!("fresh.{end}")), format!("{own}/node.{end}")).unwrap();
     }
-    until_true(PATIENCE, "n1 says why it waits", || {
-        cluster[0].log().contains("by the clock of another member")
-    });
+    wait_logged(&cluster[0], "by the clock of another member");
     assert_eq!(reloads_of(&cluster[0]), 1);
     cluster[1].kill();
     cluster[1].variables.clear();
@@ -268,7 +265,7 @@ fn clients_and_peers_get_certificates_of_their_own_and_the_whole_chain_counts() 
 
     refused(&["status", "--admin", &node.listen.to_string(), "--tls-ca", &public], "not the Redis port");
     assert!(node.client().ask(&["PING"]).is_err());
-    until_true(PATIENCE, "the log names the cause", || node.log().contains("`redis-cli --tls`"));
+    wait_logged(node, "`redis-cli --tls`");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{Node, PATIENCE, kvorum};
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::{until_true, until_zero};
 use kvorum_tests::{http, say, short_or_long};
@@ -224,7 +225,7 @@ fn a_client_that_stalls_beyond_the_budget_is_cut_off_and_no_other() {
         assert_is(&reader.receive().unwrap(), &large);
     });
     assert_eq!(node.metric(CUT_OFF), 1.0);
-    until_true(PATIENCE, "the log names it", || node.log().contains("is cut off: it has read no answer for"));
+    wait_logged(&node, "is cut off: it has read no answer for");
     pausing.send_raw(&[&large[1_000..], b"\r\n"].concat()).unwrap();
     assert_eq!(pausing.receive().unwrap(), Reply::ok());
     wait_all_given_back(&node);
@@ -363,7 +364,7 @@ fn encrypted_connections_share_the_budget() {
     let certs = certificates(folder.path(), "ours", "n1");
     let mut node = Node::new(folder.path(), "n1", &["--memory", "8M", "--certs", &certs]);
     node.spawn(&["--bootstrap"]);
-    until_true(PATIENCE, "it listens", || node.log().contains("clients on"));
+    wait_logged(&node, "clients on");
     let (ca, port) = (format!("{certs}/ca.crt"), node.listen.port().to_string());
     run(root().join(".tools/venv/bin/python"), &["tests/clients/budget.py", &ca, &port]);
     assert!(node.peak_mib() < 200, "{} MiB", node.peak_mib());

@@ -1,9 +1,11 @@
 //! Collections outside the Redis port: backups, the commands for data folders, the admin port, export and import.
 
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::conversation::{ask, play};
+use kvorum_tests::command_line::done;
+use kvorum_tests::conversation::{self, ask, play};
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::programs::text;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use serde_json::{Value, json};
@@ -16,29 +18,10 @@ const FLAGS: [&str; 4] = ["--partitions", "64", "--memory", "16M"];
 /// More than a page of an export, and than what is deleted one by one.
 const LARGE: usize = 6_000;
 
-fn text(path: &Path) -> &str {
-    path.to_str().unwrap()
-}
-
-#[track_caller]
-fn done(args: &[&str]) -> String {
-    let output = kvorum(args);
-    assert!(output.status.success(), "{args:?}: {}", complaint(&output));
-    String::from_utf8(output.stdout).unwrap()
-}
-
 #[track_caller]
 fn fails(args: &[&str], why: &str) {
     let output = kvorum(args);
     assert!(!output.status.success() && complaint(&output).contains(why), "{args:?}: {output:?}");
-}
-
-fn select(node: &Node, keyspace: &str) -> Client {
-    let mut client = node.client();
-    until_true(PATIENCE, "the keyspace is there", || {
-        client.ask(&["SELECT", keyspace]).unwrap() == Reply::ok()
-    });
-    client
 }
 
 #[track_caller]
@@ -177,9 +160,9 @@ fn collections_survive_a_restore_a_join_a_reshard_and_a_recovery() {
     let old = Cluster::start(1, &[&FLAGS[..], &["--shards", "2"]].concat());
     let (url, [strings, backup]) = (old[0].url(), ["strings", "backup"].map(|name| old.root().join(name)));
     done(&["keyspace", "create", "2", "--mode", "strong", "--single", "--admin", &url]);
-    play(&mut select(&old[0], "1"), "SET string v");
+    play(&mut conversation::client(&old[0], "1"), "SET string v");
     done(&["backup", text(&strings), "--admin", &url]);
-    let [count, _] = ["1", "2"].map(|keyspace| fill(&mut select(&old[0], keyspace)));
+    let [count, _] = ["1", "2"].map(|keyspace| fill(&mut conversation::client(&old[0], keyspace)));
     done(&["backup", text(&backup), "--admin", &url]);
     let said = done(&["backup", "verify", text(&backup)]);
     assert!(said.contains(&format!("keyspace 1: {count} keys\nkeyspace 2: {count} keys\n")), "{said}");
@@ -189,11 +172,14 @@ fn collections_survive_a_restore_a_join_a_reshard_and_a_recovery() {
     let mut new = restored(&backup);
     let is_as_before = |node: &Node| {
         for keyspace in ["1", "2"] {
-            assert_same(&mut select(&old[0], keyspace), &mut select(node, keyspace));
+            assert_same(
+                &mut conversation::client(&old[0], keyspace),
+                &mut conversation::client(node, keyspace),
+            );
         }
     };
     is_as_before(&new[0]);
-    ["1", "2"].into_iter().for_each(|keyspace| go_on(&mut select(&new[0], keyspace)));
+    ["1", "2"].into_iter().for_each(|keyspace| go_on(&mut conversation::client(&new[0], keyspace)));
 
     // The second node gets all it has by copies of journals.
     new.add(&[]);
@@ -216,7 +202,7 @@ fn a_backup_has_collections_that_change_meanwhile_as_they_were_at_one_moment() {
     const LENGTH: u64 = 30_000;
     const MOVED: u64 = 1_100;
     let old = Cluster::start(1, &FLAGS);
-    let (mut client, backup) = (select(&old[0], "1"), old.root().join("backup"));
+    let (mut client, backup) = (conversation::client(&old[0], "1"), old.root().join("backup"));
     let element = |number: u64| format!("{number:0100}").into_bytes();
     add(&mut client, "RPUSH", b"{q}list", LENGTH as usize, |number| vec![element(number as u64)]);
     let (is_over, round_count) = (AtomicBool::new(false), AtomicU64::new(0));
@@ -241,7 +227,7 @@ fn a_backup_has_collections_that_change_meanwhile_as_they_were_at_one_moment() {
         assert!(output.status.success(), "{}", complaint(&output));
     });
     let new = restored(&backup);
-    let mut client = select(&new[0], "1");
+    let mut client = conversation::client(&new[0], "1");
     let first = ask(&mut client, "GET {q}round").text().unwrap().parse::<u64>().unwrap() * MOVED;
     let expected: Vec<Reply> = (first..first + LENGTH).map(|number| Reply::Bulk(element(number))).collect();
     assert!(ask(&mut client, "LRANGE {q}list 0 -1").items() == expected);
@@ -256,7 +242,7 @@ fn an_export_has_all_types_and_importing_it_twice_doubles_nothing() {
     let (node, url) = (&cluster[0], cluster[0].url());
     let [file, table, wrong] = ["all.jsonl", "all.csv", "wrong.jsonl"].map(|name| cluster.root().join(name));
     done(&["keyspace", "create", "2", "--mode", "strong", "--admin", &url]);
-    let (mut source, mut target) = (select(node, "1"), select(node, "2"));
+    let (mut source, mut target) = (conversation::client(node, "1"), conversation::client(node, "2"));
     fill(&mut source);
     done(&["export", text(&file), "--keyspace", "1", "--admin", &url]);
     fails(&["export", text(&table), "--keyspace", "1", "--admin", &url], "a .csv file cannot hold");

@@ -4,6 +4,7 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::PATIENCE;
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::wait::until_true;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -30,7 +31,7 @@ fn what_a_web_page_sends_is_hung_up_on_and_not_run() {
         assert!(!said.contains("+OK") && !said.contains(":1"), "{bytes}: {said}");
         assert_eq!(client.ask_inline("GET k"), "v", "{bytes}");
     }
-    until_true(PATIENCE, "the log names it", || node.log().contains("sent POST or Host:"));
+    wait_logged(node, "sent POST or Host:");
     assert_eq!(node.log().matches("sent POST or Host:").count(), 1, "once for many");
 }
 

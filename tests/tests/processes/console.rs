@@ -5,6 +5,7 @@ use kvorum_tests::command_line::certificates;
 use kvorum_tests::conversation::play;
 use kvorum_tests::http::{self, Message, WebSocket};
 use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::wait::until_true;
 use std::fs;
 use std::process::Command;
@@ -74,9 +75,7 @@ fn a_console_has_the_present_rights_of_its_user() {
     );
     let log = root.ask_inline("ACL LOG");
     assert!(log.contains(&format!(" addr={} laddr={} ", ann.local_addr().unwrap(), node.admin)), "{log}");
-    until_true(PATIENCE, "the flush is logged", || {
-        node.log().contains("client 127.0.0.1, user ann, ran FLUSHDB")
-    });
+    wait_logged(node, "client 127.0.0.1, user ann, ran FLUSHDB");
     play(&mut root, "ACL SETUSER ann -get");
     converse(&mut ann, "GET a:1 -> -NOPERM");
     for rule in ["off", "resetpass >other"] {

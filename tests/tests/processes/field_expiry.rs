@@ -1,9 +1,10 @@
 //! Fields of hashes that expire: their removal in the background, backups, exports and the import from Redis.
 
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::command_line::done;
 use kvorum_tests::conversation::{client, converse};
 use kvorum_tests::import::import;
-use kvorum_tests::node::{PATIENCE, complaint, kvorum};
+use kvorum_tests::node::PATIENCE;
 use kvorum_tests::programs::optional_program;
 use kvorum_tests::redis::Redis;
 use kvorum_tests::resp::{Client, Reply};
@@ -13,12 +14,6 @@ use std::ops::Range;
 const FLAGS: [&str; 4] = ["--partitions", "64", "--durability", "interval"];
 /// The larger hash takes several pages of an export, and several entries of a backup.
 const HASHES: [(&str, usize); 2] = [("small", 6), ("large", 6_000)];
-
-#[track_caller]
-fn done(args: &[&str]) {
-    let output = kvorum(args);
-    assert!(output.status.success(), "{args:?}: {}", complaint(&output));
-}
 
 #[track_caller]
 fn ask(client: &mut Client, line: &str) -> Reply {

@@ -4,6 +4,7 @@ use kvorum_tests::cluster::Cluster;
 use kvorum_tests::dataset::noise;
 use kvorum_tests::folders::{data_of, unpack};
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::{until, until_sparing, until_true, while_progressing};
 use kvorum_tests::{http, say, short_or_long};
@@ -432,9 +433,7 @@ fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
         }
     };
     say(format!("full after {acked} writes of 32 KiB: {refusal}"));
-    until_true(PATIENCE, "the log says why", || {
-        node.log().contains("writes are refused by shard 0 of this node: no space left on the disk")
-    });
+    wait_logged(&node, "writes are refused by shard 0 of this node: no space left on the disk");
     for index in 0..acked {
         let found = client.ask(&["GET", &format!("k{index}")]).unwrap();
         assert!(found == Reply::Bulk(value(index)), "k{index} while the disk is full");
@@ -448,9 +447,7 @@ fn a_full_disk_refuses_writes_clearly_answers_reads_and_heals() {
         }
     });
     say(format!("writes go on {} ms after space was made", took.as_millis()));
-    until_true(PATIENCE, "the log says that it is over", || {
-        node.log().contains("writes are taken again by shard 0 of this node")
-    });
+    wait_logged(&node, "writes are taken again by shard 0 of this node");
     until_true(PATIENCE, "monitoring is told that, too", || status_is("ok"));
     node.kill();
     node.spawn(&[]);

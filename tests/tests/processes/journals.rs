@@ -1,11 +1,11 @@
 //! Several strong keys in one step: commands, transactions and scripts, also while nodes fail, and keyspaces with one journal.
 
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::command_line::restored;
+use kvorum_tests::command_line::{done, restored};
 use kvorum_tests::conversation::{client, converse, shown};
 use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
-use kvorum_tests::node::{complaint, kvorum};
+use kvorum_tests::node::{PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::short_or_long;
 use kvorum_tests::wait::{until, until_true};
@@ -13,14 +13,6 @@ use rustix::process::Signal;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
-
-const PATIENCE: Duration = Duration::from_secs(60);
-
-fn done(args: &[&str]) -> String {
-    let output = kvorum(args);
-    assert!(output.status.success(), "{args:?}: {}", complaint(&output));
-    String::from_utf8(output.stdout).unwrap()
-}
 
 #[test]
 fn keys_of_one_slot_change_in_one_step_through_any_node() {

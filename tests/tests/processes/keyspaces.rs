@@ -1,8 +1,9 @@
 //! Keyspaces are made and changed while the cluster serves, and the command line reads and writes keys of each.
 
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::client;
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
-use kvorum_tests::resp::{Client, Reply};
+use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
 use std::process::Output;
 use std::time::Duration;
@@ -21,16 +22,6 @@ fn done(cluster: &Cluster, args: &[&str]) -> String {
 fn refused(cluster: &Cluster, args: &[&str], why: &str) {
     let output = run(cluster, args);
     assert!(!output.status.success() && complaint(&output).contains(why), "{args:?}: {}", complaint(&output));
-}
-
-/// A client of a database that may not be there yet.
-fn select(cluster: &Cluster, node: usize, database: &str) -> Client {
-    let mut client = cluster[node].client();
-    until(PATIENCE, "the database is there", || match client.ask(&["SELECT", database]) {
-        Ok(reply) if reply == Reply::ok() => Ok(()),
-        other => Err(format!("{other:?}")),
-    });
-    client
 }
 
 #[test]
@@ -55,7 +46,7 @@ fn keyspaces_are_made_changed_and_used_while_the_cluster_serves() {
 
     // Each has keys of its own.
     for count in 1..=3 {
-        let mut client = select(&cluster, count as usize % 3, "2");
+        let mut client = client(&cluster[count as usize % 3], "2");
         assert_eq!(client.ask(&["INCR", "hits"]).unwrap(), Reply::Integer(count));
     }
     assert_eq!(done(&cluster, &["get", "hits", "--keyspace", "2"]), "3");
@@ -71,7 +62,7 @@ fn keyspaces_are_made_changed_and_used_while_the_cluster_serves() {
     refused(&cluster, &["get", "ü /", "--keyspace", "2"], "no such key");
 
     // A context is bound to the keyspace in which it was read.
-    let mut client = select(&cluster, 0, "3");
+    let mut client = client(&cluster[0], "3");
     let read = client.ask(&["KV.GET", "hits", "WITHCONTEXT"]).unwrap();
     let context = read.field("context").and_then(Reply::text).expect("a context");
     client.ask(&["KV.PUT", "hits", "4", "CONTEXT", &context]).unwrap();

@@ -2,6 +2,7 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{Node, PATIENCE, binary, three_addresses};
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::programs::{root, run};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
@@ -79,7 +80,7 @@ fn a_signal_that_comes_again_at_once_counts_once_on_a_quiet_machine() {
     let mut cluster = Cluster::lone(&["--mode", "redis"]);
     let _client = keep_busy(&cluster[0]);
     cluster[0].signal(Signal::INT);
-    until_true(PATIENCE, "it stops in order", || cluster[0].log().contains("finishing what is in flight"));
+    wait_logged(&cluster[0], "finishing what is in flight");
     cluster[0].signal(Signal::INT);
     // Another signal is no repeat. Its line shows that the one before it has been handled.
     cluster[0].terminate();

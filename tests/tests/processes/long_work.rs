@@ -2,13 +2,12 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::{client, converse, select};
-use kvorum_tests::node::{Node, complaint, kvorum};
+use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use kvorum_tests::{say, short_or_long};
 use std::time::{Duration, Instant};
 
-const PATIENCE: Duration = Duration::from_secs(60);
 const ENDLESS: &str = "redis.call('set', KEYS[1], 'half') while true do end";
 /// It takes some ten milliseconds, which is too long for a data thread.
 pub const LONG: &str = "for i = 1, 3000000 do end return redis.call('incr', KEYS[1])";

@@ -2,7 +2,7 @@
 //! once.
 
 use kvorum_tests::cluster::{Cluster, Status};
-use kvorum_tests::disks::SlowSyncs;
+use kvorum_tests::disks::{SlowSyncs, lose_disk};
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until;
@@ -23,8 +23,7 @@ fn count_there(client: &mut Client, keys: usize) -> usize {
 
 /// Starts a node again with an empty disk, by way of `seed`.
 fn replace_disk(cluster: &mut Cluster, index: usize, seed: usize) {
-    cluster[index].kill();
-    std::fs::remove_dir_all(&cluster[index].data).unwrap();
+    lose_disk(&mut cluster[index]);
     let seed = cluster[seed].peer.to_string();
     cluster[index].spawn(&["--join", &seed]);
 }

@@ -5,7 +5,8 @@
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, free_address, kvorum};
-use kvorum_tests::wait::{until, until_true};
+use kvorum_tests::problems::wait_logged;
+use kvorum_tests::wait::until;
 use std::net::Ipv4Addr;
 
 /// The exit status and the last line of a node that must not start.
@@ -159,9 +160,9 @@ fn a_joiner_is_told_that_its_seed_may_be_starting() {
     cluster.add(&[]);
     // It waits for this peer, and does not answer at its own peer port meanwhile.
     cluster[0].spawn(&["--bootstrap-with", &free_address().to_string()]);
-    until_true(PATIENCE, "the seed waits", || cluster[0].log().contains("no cluster is begun"));
+    wait_logged(&cluster[0], "no cluster is begun");
     cluster.spawn(1);
-    until_true(PATIENCE, "it is told", || cluster[1].log().contains("it may still be starting"));
+    wait_logged(&cluster[1], "it may still be starting");
     // A founder listens for members of an older cluster first, and hangs up on others.
     cluster[0].kill();
     cluster[0].spawn(&["--bootstrap"]);

@@ -2,9 +2,10 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::play;
+use kvorum_tests::disks::lose_disk;
 use kvorum_tests::http;
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
-use kvorum_tests::problems::{status, wait_no_problems, wait_problem};
+use kvorum_tests::problems::{status, wait_logged, wait_no_problems, wait_problem};
 use kvorum_tests::wait::{until, until_true};
 use rustix::process::Signal;
 use serde_json::Value;
@@ -18,12 +19,11 @@ fn two_lost_disks_of_three_name_recover() {
     wait_no_problems(&cluster[0]);
     cluster.nodes[1..].iter().for_each(|node| node.signal(Signal::STOP));
     for index in 1..3 {
-        cluster[index].kill();
-        fs::remove_dir_all(&cluster[index].data).unwrap();
+        lose_disk(&mut cluster[index]);
         cluster.spawn(index);
     }
     wait_problem(&cluster[0], "majority-lost", "kvorum recover");
-    until_true(PATIENCE, "n2 waits", || cluster[1].log().contains("waiting to be taken in"));
+    wait_logged(&cluster[1], "waiting to be taken in");
     wait_problem(&cluster[1], "no-member", "kvorum status");
     until(PATIENCE, "`remove` names the way out too", || {
         let said = complaint(&kvorum(&["node", "remove", "n2", "--yes", "--admin", &cluster[0].url()]));

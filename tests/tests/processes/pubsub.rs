@@ -2,6 +2,7 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::{client, converse, next, send};
+use kvorum_tests::disks::lose_disk;
 use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
@@ -334,8 +335,7 @@ fn a_publisher_that_is_killed_behind_a_cut_disconnects_subscribers() {
 fn a_publisher_that_loses_its_disk_behind_a_cut_disconnects_subscribers() {
     let test = "pubsub::a_publisher_that_loses_its_disk_behind_a_cut_disconnects_subscribers";
     lose_messages_behind_a_cut(test, |cluster, far| {
-        cluster[3].kill();
-        std::fs::remove_dir_all(&cluster[3].data).unwrap();
+        lose_disk(&mut cluster[3]);
         far.mend();
         cluster.spawn(3);
         cluster.wait_whole();

@@ -1,11 +1,11 @@
 //! An orderly restart disconnects no subscriber of another node. `pubsub` has the kills and cuts, which do.
 
-use kvorum_tests::cluster::{Cluster, Status};
+use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::{client, converse, next, send};
 use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::problems::wait_down;
 use kvorum_tests::programs::run;
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::wait::until_true;
 use rustix::process::Signal;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
@@ -79,17 +79,11 @@ impl Drop for Ending<'_> {
     }
 }
 
-fn wait_seen_down(watcher: &Node, member: &Node) {
-    until_true(PATIENCE, &format!("{} sees {} down", watcher.name, member.name), || {
-        Status::of(&watcher.url()).is_ok_and(|it| it.state_of(&member.name) == "down")
-    });
-}
-
 /// A slow restart lasts until the others see the node down.
 fn restart(cluster: &mut Cluster, index: usize, is_slow: bool) {
     assert!(cluster[index].terminate().0.success());
     if is_slow {
-        [1, 2].into_iter().for_each(|step| wait_seen_down(&cluster[(index + step) % 3], &cluster[index]));
+        [1, 2].into_iter().for_each(|step| wait_down(&cluster[(index + step) % 3], &cluster[index].name));
     }
     cluster.spawn(index);
     cluster.wait_whole();
@@ -171,10 +165,10 @@ fn a_member_that_has_closed_its_connections_is_not_taken_for_silent() {
     // A younger connection never counts as silent.
     std::thread::sleep(Duration::from_secs(2));
     cluster[0].signal(Signal::STOP);
-    wait_seen_down(&cluster[2], &cluster[0]);
+    wait_down(&cluster[2], &cluster[0].name);
     cluster[2].kill();
     cluster[0].signal(Signal::CONT);
-    wait_seen_down(&cluster[0], &cluster[2]);
+    wait_down(&cluster[0], &cluster[2].name);
     converse(&mut cluster[1].client(), "PUBLISH news later => 0");
     assert_eq!(next(&mut listener), "[message news later]");
 }
@@ -190,7 +184,7 @@ fn the_mark_of_an_old_copy_of_a_folder_is_void() {
     cluster.wait_whole();
     let mut listener = subscriber(&cluster[0], "news");
     cluster[2].kill();
-    wait_seen_down(&cluster[0], &cluster[2]);
+    wait_down(&cluster[0], &cluster[2].name);
     send(&mut listener, "PING");
     assert_eq!(next(&mut listener), "[pong ]");
 

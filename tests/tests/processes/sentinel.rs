@@ -3,6 +3,7 @@
 use kvorum_tests::clocks::{make_shiftable, shift};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::command_line::certificates;
+use kvorum_tests::conversation::ask;
 use kvorum_tests::network::far::{FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address};
@@ -17,10 +18,6 @@ use std::path::PathBuf;
 
 fn connect(node: &Node) -> Client {
     Client::connect(sentinel_address(node), PATIENCE).unwrap()
-}
-
-fn ask(client: &mut Client, line: &str) -> Reply {
-    client.ask(&line.split(' ').collect::<Vec<_>>()).unwrap()
 }
 
 fn address_of(node: &Node) -> Reply {

@@ -1,6 +1,7 @@
 //! Starts: what a node answers before it serves, an interrupted start, and a first node that has lost its disk.
 
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::disks::lose_disk;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint};
 use kvorum_tests::resp::{Client, Reply};
@@ -52,8 +53,7 @@ fn a_first_node_without_its_disk_hears_its_old_cluster_and_begins_no_new_one_on_
     cluster.wait_whole();
     cluster.wait_agreed(PATIENCE);
     assert_eq!(cluster[0].client().ask(&["SET", "k", "v"]).unwrap(), Reply::ok());
-    cluster[0].kill();
-    std::fs::remove_dir_all(&cluster[0].data).unwrap();
+    lose_disk(&mut cluster[0]);
     let output = cluster[0].refused(&["--bootstrap"]);
     let said = complaint(&output);
     assert_eq!(output.status.code(), Some(1), "{said}");

@@ -5,6 +5,7 @@
 use kvorum_core::base::Micros;
 use kvorum_core::sim::{Act, Call, Order, order_of};
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::conversation::ask;
 use kvorum_tests::network::far::{FAR, FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
 use kvorum_tests::node::PATIENCE;
@@ -40,10 +41,6 @@ fn strong(address: SocketAddr) -> Option<Client> {
 fn strong_within(address: SocketAddr, patience: Duration) -> Option<Client> {
     let mut client = Client::connect(address, patience).ok()?;
     client.ask(&["SELECT", "1"]).ok().filter(|reply| *reply == Reply::ok()).map(|_| client)
-}
-
-fn ask(client: &mut Client, line: &str) -> Reply {
-    client.ask(&line.split(' ').collect::<Vec<_>>()).unwrap()
 }
 
 /// What a client asks next: half of the time it counts. The key is the second word.

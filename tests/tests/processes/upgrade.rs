@@ -6,7 +6,7 @@ use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint, free_address, kvorum};
 use kvorum_tests::peer::{frame, released_hello, say_to};
-use kvorum_tests::problems::wait_problem;
+use kvorum_tests::problems::{wait_logged, wait_problem};
 use kvorum_tests::wait::until_true;
 use std::io::{Read, Write};
 use std::net::TcpListener;
@@ -97,7 +97,7 @@ fn a_node_that_must_be_refilled_is_ready_while_older_members_wait_for_their_turn
     });
     let older = [0, 1].map(|index| OlderMember::in_place_of(&mut cluster[index]));
     cluster[3].spawn(&[]);
-    until_true(PATIENCE, "n4 has heard of it", || cluster[3].log().contains("refill"));
+    wait_logged(&cluster[3], "refill");
     cluster[3].wait_ready();
     drop(older);
     (0..2).for_each(|index| cluster[index].spawn(&[]));

@@ -5,6 +5,7 @@
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::{ask, play};
 use kvorum_tests::node::PATIENCE;
+use kvorum_tests::problems::wait_logged;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use rustix::process::Signal;
@@ -69,10 +70,10 @@ fn settings_change_by_command_and_by_sighup() {
 
     std::fs::write(&file, "request-time = 1500").unwrap();
     node.signal(Signal::HUP);
-    until_true(PATIENCE, "the file is read", || node.log().contains("were read again"));
+    wait_logged(node, "were read again");
     assert!(!node.log().contains("user ann"), "that line was below the level");
     std::fs::write(&file, "request-time = 1").unwrap();
     node.signal(Signal::HUP);
-    until_true(PATIENCE, "the mistake is named", || node.log().contains("stays in force"));
+    wait_logged(node, "stays in force");
     assert_eq!(setting(&mut node.client(), "request-time"), "1500");
 }
