@@ -5,6 +5,7 @@
 
 pub mod percent;
 pub mod reports;
+pub(crate) mod status;
 
 pub mod elements;
 pub mod entry;

@@ -7,7 +7,7 @@ mod node;
 use super::client::{Answer, Client};
 use super::exit::{DONE, MISTAKE, NOT_DONE, complain};
 use super::options::AdminOptions;
-use super::status::Status;
+use crate::api::status::Status;
 use crate::shared::access::DEFAULT;
 use clap::{Args, ValueEnum};
 use kvorum_core::node::Code;

@@ -3,7 +3,8 @@
 use super::client::{Answer, Client};
 use super::options::{AdminOptions, admin_url};
 use super::progress::ProgressLine;
-use super::status::{Node, Status, described};
+use super::status::described;
+use crate::api::status::{Node, Status};
 use kvorum_core::data;
 use serde::Deserialize;
 use std::collections::BTreeSet;

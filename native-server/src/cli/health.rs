@@ -4,7 +4,7 @@
 use super::client::Client;
 use super::exit::say;
 use super::options::{AdminOptions, admin_url};
-use super::status::Status;
+use crate::api::status::Status;
 use clap::Args;
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
@@ -56,7 +56,7 @@ fn check_cluster(first: &AdminOptions, others: &[String]) -> Result<String, Stri
 }
 
 fn check_members(node: &AdminOptions) -> Result<String, String> {
-    let Status { nodes: mut members, problems, .. } = Client::new(node).get("/status")?.read()?;
+    let Status { nodes: mut members, problems, .. }: Status = Client::new(node).get("/status")?.read()?;
     // Those are being removed, and will not return.
     members.retain(|member| !(member.leaving && member.refilling));
     let missing: Vec<String> = members

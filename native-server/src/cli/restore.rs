@@ -6,8 +6,8 @@ use super::exit::{NOT_DONE, PARTLY, tell};
 use super::follow::Witnesses;
 use super::loading::{Loader, Target, has_keys};
 use super::options::{AdminOptions, KeysOptions};
-use super::status::Status;
 use crate::api::backup::{Backup, Contents, local_folder};
+use crate::api::status::Status;
 use crate::server::{Failure, restore, shard_count};
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
@@ -94,7 +94,7 @@ fn unset_settings(backup: &Backup, admin: &AdminOptions) -> Result<String, Strin
     if settings.limits.is_empty() {
         return Ok(text);
     }
-    let Status { caches, .. } = Client::new(admin).get("/status")?.read()?;
+    let Status { caches, .. }: Status = Client::new(admin).get("/status")?.read()?;
     for (id, limits) in settings.limits {
         if caches.get(&id.0) != Some(&limits) {
             let (id, limits) = (id.0, super::keyspace::described(limits));

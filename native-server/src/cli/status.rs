@@ -3,12 +3,11 @@
 use super::client::{Answer, Client};
 use super::exit::{DONE, NOT_DONE, complain};
 use super::options::AdminOptions;
-use crate::api::reports::{Reported, Sizes};
+use crate::api::reports::Reported;
+use crate::api::status::Status;
 use clap::Args;
 use indicatif::{HumanBytes, HumanDuration};
 use kvorum_core::data::Progress;
-use serde::Deserialize;
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::time::Duration;
 
@@ -20,158 +19,6 @@ pub struct StatusOptions {
     json: bool,
     #[command(flatten)]
     admin: AdminOptions,
-}
-
-/// What `GET /status` returns.
-#[derive(Debug, Deserialize)]
-pub struct Status {
-    /// The node that was asked.
-    #[serde(default)]
-    pub node: String,
-    epoch: u64,
-    pub protocol: Option<u16>,
-    #[serde(default)]
-    protocol_waits_for: Vec<String>,
-    /// The members.
-    pub nodes: Vec<Node>,
-    /// Who holds what.
-    pub partitions: Vec<Partition>,
-    hints: u64,
-    /// Partitions that move.
-    #[serde(default)]
-    pub moving: usize,
-    #[serde(default)]
-    keyspaces: Vec<Keyspace>,
-    /// All keyspaces; builds of before do not say it.
-    #[serde(default)]
-    pub databases: Vec<Keyspace>,
-    #[serde(default)]
-    pub single_databases: Vec<u8>,
-    #[serde(default)]
-    pub sizes: Sizes,
-    #[serde(default)]
-    pub caches: std::collections::BTreeMap<u8, kvorum_core::ring::CacheLimits>,
-    #[serde(default)]
-    pub standalone: bool,
-    #[serde(default)]
-    tokens: u16,
-    #[serde(default)]
-    lead_zones: Vec<String>,
-    /// What is wrong.
-    #[serde(default)]
-    pub problems: Vec<Reported>,
-}
-
-/// The settings of a keyspace.
-#[derive(Debug, Deserialize)]
-#[allow(missing_docs)] // `kvorum_core::ring::Keyspace` has them.
-pub struct Keyspace {
-    #[serde(default)]
-    pub id: u8,
-    pub n: u8,
-    pub r: u8,
-    pub w: u8,
-    pub resolve: String,
-    pub durability: String,
-    /// Builds of before know one only.
-    #[serde(default = "Keyspace::available")]
-    pub mode: String,
-}
-
-impl Keyspace {
-    fn available() -> String {
-        "available".into()
-    }
-    /// Whether its keys are decided by vote.
-    pub fn is_strong(&self) -> bool {
-        self.mode == "strong"
-    }
-    fn settings(&self) -> String {
-        let Keyspace { n, r, w, resolve, durability, .. } = self;
-        let kind = if self.is_strong() { "strong" } else { resolve };
-        format!("N={n} R={r} W={w}, {kind}, durability {durability}")
-    }
-    /// All about it in a line.
-    pub fn described(&self) -> String {
-        format!("keyspace {}: {}", self.id, self.settings())
-    }
-}
-
-/// A member in it. Builds of before say nothing of those that leave.
-#[derive(Debug, Deserialize)]
-pub struct Node {
-    /// Its name.
-    pub name: String,
-    /// `up`, `suspect` or `down`.
-    pub state: String,
-    /// Where clients reach it.
-    pub listen: String,
-    /// Where its admin port answers.
-    pub admin: String,
-    /// Where peers reach it.
-    pub peer: String,
-    /// It lost its data, or is given up for lost.
-    pub refilling: bool,
-    /// It is to leave the cluster.
-    #[serde(default)]
-    pub leaving: bool,
-    /// The others have gone on without it.
-    #[serde(default)]
-    pub away: bool,
-    /// Where it stands.
-    #[serde(default)]
-    pub zone: String,
-    /// Who is to take its place.
-    #[serde(default)]
-    pub successor: String,
-    #[serde(default)]
-    free_bytes: Option<u64>,
-    /// How far it has come with the data that it lacks.
-    #[serde(default)]
-    pub progress: Option<Progress>,
-    format: Option<u32>,
-    newest_protocol: Option<u16>,
-    answers: bool,
-    #[serde(default)]
-    why_no_answer: Option<String>,
-    hints: Option<u64>,
-    keys: Option<u64>,
-    primaries: usize,
-    /// Partitions of which it is an owner.
-    pub replicas: u64,
-    /// Partitions of which it may keep writes for others.
-    #[serde(default)]
-    pub releasing: u64,
-}
-
-/// One part of the ring.
-#[derive(Debug, Deserialize)]
-pub struct Partition {
-    owners: Vec<String>,
-    #[serde(default)]
-    next: Vec<String>,
-    #[serde(default)]
-    waits_for: Vec<String>,
-    roots: BTreeMap<String, String>,
-}
-
-impl Partition {
-    /// Whether it is moving to that member, or waits to.
-    pub fn is_gained_by(&self, name: &str) -> bool {
-        let has = |names: &[String]| names.iter().any(|it| it == name);
-        (has(&self.next) || has(&self.waits_for)) && !has(&self.owners)
-    }
-
-    /// Whether all owners have said what they hold.
-    fn is_known(&self) -> bool {
-        self.roots.len() == self.owners.len()
-    }
-    /// Whether they have, and hold the same.
-    pub fn is_level(&self) -> bool {
-        let mut roots = self.roots.values();
-        let first = roots.next();
-        self.is_known() && roots.all(|root| Some(root) == first)
-    }
 }
 
 /// `kvorum status`.

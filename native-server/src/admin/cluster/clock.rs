@@ -1,11 +1,11 @@
 //! `/clock`: which expired keys a node alone keeps because it does not trust its clock, and an operator's word that the clock is right.
 
-use crate::admin::http::response::{bad, problem, unanswered};
+use crate::admin::http::query::Checked;
+use crate::admin::http::response::{problem, unanswered};
 use crate::admin::state::Admin;
 use crate::api::reports::ClockReport;
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::Micros;
@@ -27,18 +27,12 @@ pub async fn plan(State(admin): State<Admin>) -> Response {
 }
 
 /// `POST /clock?time_ms=…`: confirms that this time has come. The answer is that of `GET`.
-pub async fn confirm(
-    State(admin): State<Admin>,
-    query: Result<Query<ConfirmQuery>, QueryRejection>,
-) -> Response {
-    let time = match query {
-        Ok(Query(ConfirmQuery { time_ms })) if time_ms <= admin.now_ms() => Micros::from_millis(time_ms),
-        Ok(_) => {
-            let message = "not done: the clock of the node has not reached that time".into();
-            return problem(StatusCode::CONFLICT, "ERR", message);
-        }
-        Err(rejection) => return bad(&rejection.body_text()),
-    };
+pub async fn confirm(State(admin): State<Admin>, Checked(query): Checked<ConfirmQuery>) -> Response {
+    if query.time_ms > admin.now_ms() {
+        let message = "not done: the clock of the node has not reached that time".into();
+        return problem(StatusCode::CONFLICT, "ERR", message);
+    }
+    let time = Micros::from_millis(query.time_ms);
     if admin.look(move |shard, _, _| shard.confirm_clock(time)).await.len() < admin.shared.shards().len() {
         return unanswered();
     }

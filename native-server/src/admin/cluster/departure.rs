@@ -1,11 +1,11 @@
 //! `/departure` and `/zone`: checks a request to remove a member or to change its zone, reports its effects, and submits it.
 //! `kvorum node` repeats the request until the cluster has decided it.
 
+use crate::admin::http::query::Checked;
 use crate::admin::http::response::{bad, no_member, problem, try_again};
 use crate::admin::state::Admin;
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::MemberId;
@@ -107,10 +107,8 @@ struct Planned {
     unsure: [String; 0],
 }
 
-type Queried<Q> = Result<Query<Q>, QueryRejection>;
-
 /// `GET /departure`, `GET /zone`: nothing changes.
-pub async fn plan<Q>(State(admin): State<Admin>, query: Queried<Q>) -> Response
+pub async fn plan<Q>(State(admin): State<Admin>, Checked(query): Checked<Q>) -> Response
 where
     Asked: TryFrom<Q, Error = &'static str>,
 {
@@ -121,7 +119,7 @@ where
 }
 
 /// `POST` of the same: asks the cluster to decide it. The answer is that of the plan.
-pub async fn begin<Q>(State(admin): State<Admin>, query: Queried<Q>) -> Response
+pub async fn begin<Q>(State(admin): State<Admin>, Checked(query): Checked<Q>) -> Response
 where
     Asked: TryFrom<Q, Error = &'static str>,
 {
@@ -137,18 +135,15 @@ where
 
 /// Returns the plan, and with it the request, or why that is refused.
 #[expect(clippy::result_large_err, reason = "the error is the answer")]
-fn judge<Q>(admin: &Admin, query: Queried<Q>) -> Result<(Result<Input, Response>, Planned), Response>
+fn judge<Q>(admin: &Admin, query: Q) -> Result<(Result<Input, Response>, Planned), Response>
 where
     Asked: TryFrom<Q, Error = &'static str>,
 {
-    let Query(query) = query.map_err(|rejected| bad(&rejected.body_text()))?;
     let asked = Asked::try_from(query).map_err(bad)?;
     if admin.shared.has_left() && asked.name == admin.shared.settings.name {
         return Err(problem(StatusCode::NOT_FOUND, "ERR", format!("{} has left its cluster", asked.name)));
     }
-    let Some(view) = admin.shared.view() else {
-        return Err(no_member());
-    };
+    let Some(view) = admin.shared.view() else { return Err(no_member()) };
     let found = view.topology.member_named(&asked.name);
     let Some(member) = found.filter(|found| asked.member.is_none_or(|member| member == found.id.0)) else {
         let mut names: Vec<&str> = view.topology.members.iter().map(|member| member.name.as_str()).collect();

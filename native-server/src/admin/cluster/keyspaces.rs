@@ -2,11 +2,11 @@
 //! the cluster has decided it.
 
 use super::spread::{WAIT_MAX, confirm};
+use crate::admin::http::query::Checked;
 use crate::admin::http::response::{bad, no_member, problem, try_again};
 use crate::admin::state::Admin;
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::{Epoch, KeyspaceId};
@@ -79,10 +79,7 @@ struct Planned {
 }
 
 /// `GET /keyspace`: nothing changes.
-pub async fn plan(
-    State(admin): State<Admin>,
-    query: Result<Query<KeyspaceQuery>, QueryRejection>,
-) -> Response {
+pub async fn plan(State(admin): State<Admin>, Checked(query): Checked<KeyspaceQuery>) -> Response {
     match judge(&admin, query) {
         Ok((_, request, planned)) => {
             let is_under_way = holds(&admin, &request, Duration::ZERO).await == Ok(true);
@@ -93,10 +90,7 @@ pub async fn plan(
 }
 
 /// `POST` of the same: asks the cluster to decide it. The answer is that of the plan.
-pub async fn begin(
-    State(admin): State<Admin>,
-    query: Result<Query<KeyspaceQuery>, QueryRejection>,
-) -> Response {
+pub async fn begin(State(admin): State<Admin>, Checked(query): Checked<KeyspaceQuery>) -> Response {
     match judge(&admin, query) {
         Ok((epoch, request, planned)) if !planned.is_under_way => {
             admin.shared.tell_control(Input::AlterKeyspace(epoch, request));
@@ -115,11 +109,7 @@ async fn holds(admin: &Admin, request: &KeyspaceRequest, patience: Duration) -> 
 }
 
 #[expect(clippy::result_large_err, reason = "the error is the answer")]
-fn judge(
-    admin: &Admin,
-    query: Result<Query<KeyspaceQuery>, QueryRejection>,
-) -> Result<(Epoch, KeyspaceRequest, Planned), Response> {
-    let Query(query) = query.map_err(|rejected| bad(&rejected.body_text()))?;
+fn judge(admin: &Admin, query: KeyspaceQuery) -> Result<(Epoch, KeyspaceRequest, Planned), Response> {
     let view = admin.shared.view().ok_or_else(no_member)?;
     let (request, is_there) = query.request(&view);
     let conflict = |why: &str| problem(StatusCode::CONFLICT, "ERR", why.into());

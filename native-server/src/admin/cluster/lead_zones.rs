@@ -1,11 +1,11 @@
 //! `/lead-zones`: checks a request that some zones lead, and submits it. `kvorum node lead-zone` repeats the request until the
 //! cluster has decided it.
 
+use crate::admin::http::query::Checked;
 use crate::admin::http::response::{bad, no_member, problem};
 use crate::admin::state::Admin;
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use kvorum_core::control::{Input, Setting};
@@ -24,18 +24,13 @@ struct Planned {
 pub async fn lead_zones(
     State(admin): State<Admin>,
     method: Method,
-    query: Result<Query<Vec<(String, String)>>, QueryRejection>,
+    Checked(pairs): Checked<Vec<(String, String)>>,
 ) -> Response {
-    let zones: Vec<String> = match query {
-        Ok(Query(pairs)) if pairs.iter().all(|(name, _)| name == "zone") => {
-            pairs.into_iter().map(|(_, zone)| zone).collect()
-        }
-        Ok(_) => return bad("the only parameter is `zone`"),
-        Err(rejected) => return bad(&rejected.body_text()),
-    };
-    let Some(view) = admin.shared.view() else {
-        return no_member();
-    };
+    if pairs.iter().any(|(name, _)| name != "zone") {
+        return bad("the only parameter is `zone`");
+    }
+    let zones: Vec<String> = pairs.into_iter().map(|(_, zone)| zone).collect();
+    let Some(view) = admin.shared.view() else { return no_member() };
     let topology = &view.topology;
     let leads = |id: &_| topology.member(*id).is_some_and(|member| zones.contains(&member.zone));
     let partitions = topology.partitions.iter().filter(|state| state.owners.iter().any(leads)).count();

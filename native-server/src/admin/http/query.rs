@@ -3,12 +3,13 @@
 use super::response::{bad, no_member};
 use crate::admin::state::Admin;
 use crate::api::percent::percent_decode;
-use axum::extract::{FromRequestParts, OriginalUri};
+use axum::extract::{FromRequestParts, OriginalUri, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
 use axum::response::Response;
 use kvorum_core::base::KeyspaceId;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 /// The keyspace that a request is for: that in `/keyspace/{number}` before the rest of its path, else 0.
 pub struct Within(pub KeyspaceId);
@@ -29,6 +30,16 @@ impl FromRequestParts<Admin> for Within {
                 format!("there is no keyspace {number}: `kvorum keyspace list` shows the existing ones");
             bad(&message)
         })
+    }
+}
+
+/// A query like axum's, but a wrong one is refused in JSON.
+pub struct Checked<T>(pub T);
+
+impl<T: DeserializeOwned> FromRequestParts<Admin> for Checked<T> {
+    type Rejection = Response;
+    async fn from_request_parts(parts: &mut Parts, _: &Admin) -> Result<Checked<T>, Response> {
+        Query::try_from_uri(&parts.uri).map(|query| Checked(query.0)).map_err(|why| bad(&why.body_text()))
     }
 }
 

@@ -3,16 +3,16 @@
 
 use super::problems;
 use super::sizes::{self, Holding};
-use crate::admin::state::Admin;
-use crate::admin::state::usage::Usage;
+use crate::admin::state::{Admin, usage};
 use crate::api::reports::{Reported, Sizes};
+use crate::api::status::{Node, Partition, Status, Usage};
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::Method;
 use kvorum_core::base::{Format, PartitionId};
 use kvorum_core::data::Progress;
 use kvorum_core::message::Protocols;
-use kvorum_core::ring::{ClusterView, Liveness, Topology};
+use kvorum_core::ring::{ClusterView, Keyspace, Liveness, Topology};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -74,101 +74,6 @@ pub struct Local {
     pub roots: BTreeMap<u16, String>,
 }
 
-#[derive(Debug, Serialize)]
-struct Cluster {
-    epoch: u64,
-    lineage: String,
-    node: String,
-    partition_count: u16,
-    /// The value of `--placement`.
-    placement: &'static str,
-    /// The tokens of each member; 0 with the balanced placement.
-    tokens: u16,
-    /// The zones whose owners lead while they are healthy.
-    lead_zones: Vec<String>,
-    /// The oldest peer protocol that a member may speak; `None` until a cluster of format 0 or 1 has switched to journals.
-    protocol: Option<u16>,
-    /// The members that the asked node has not heard say its newest protocol, while `protocol` is below that.
-    protocol_waits_for: Vec<String>,
-    /// Those that somebody has made or changed, and 0.
-    keyspaces: Vec<kvorum_core::ring::Keyspace>,
-    /// All of them.
-    databases: Vec<kvorum_core::ring::Keyspace>,
-    /// The numbers of those whose keys share one journal.
-    single_databases: Vec<u8>,
-    /// The size of one copy of each, by their numbers. One is left out if none of its owners answers.
-    sizes: Sizes,
-    /// The limits of those that have any, by their numbers.
-    caches: std::collections::BTreeMap<u8, kvorum_core::ring::CacheLimits>,
-    /// It was created with `--mode redis`.
-    standalone: bool,
-    nodes: Vec<Node>,
-    /// Those of all members that answer.
-    problems: Vec<Reported>,
-    moving: usize,
-    partitions: Vec<Partition>,
-    hints: u64,
-    keys: u64,
-    tombstones: u64,
-    /// Members without whom nothing that is dead can be removed.
-    collection_waits_for: Vec<String>,
-    /// Age of the oldest that any member still keeps.
-    uncollected_seconds: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct Node {
-    name: String,
-    state: Liveness,
-    version: Option<String>,
-    format: Option<u32>,
-    newest_protocol: Option<u16>,
-    listen: String,
-    admin: String,
-    peer: String,
-    refilling: bool,
-    leaving: bool,
-    /// The others have gone on without it, and refill it when it is back.
-    away: bool,
-    zone: String,
-    /// Who takes its place as soon as it has joined.
-    successor: String,
-    answers: bool,
-    /// Why it does not.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    why_no_answer: Option<String>,
-    /// Why it takes no writes, if it takes none.
-    refusing: Option<String>,
-    hints: Option<u64>,
-    keys: Option<u64>,
-    /// What its data takes, in memory and in tables.
-    bytes: Option<u64>,
-    /// What is free on its disk, within `--disk-max`.
-    free_bytes: Option<u64>,
-    #[serde(flatten)]
-    usage: Usage,
-    /// How far it has come in a join, a move, a refill or a catch-up.
-    progress: Option<Progress>,
-    /// Milliseconds by which its clock is ahead of that of the node that was asked.
-    clock_ahead_ms: Option<i64>,
-    primaries: usize,
-    replicas: usize,
-    /// Partitions that it held, and of which it may still keep writes for others.
-    releasing: usize,
-}
-
-#[derive(Debug, Serialize)]
-struct Partition {
-    id: u16,
-    owners: Vec<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    next: Vec<String>,
-    /// The members that should get it, and lack the room.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    waits_for: Vec<String>,
-    roots: BTreeMap<String, String>,
-}
-
 /// `GET /status`: the cluster as this node sees it, with what each reachable member holds.
 pub async fn status(State(admin): State<Admin>, Query(query): Query<StatusQuery>) -> Json<serde_json::Value> {
     let is_brief = query.brief.is_some();
@@ -226,7 +131,7 @@ async fn describe(admin: &Admin, is_brief: bool) -> Local {
         version: Some(env!("CARGO_PKG_VERSION").into()),
         format: Some(Format::LATEST.0),
         newest_protocol: Some(Protocols::ALL.newest),
-        usage: Usage::of(admin),
+        usage: usage::measure(admin),
         sizes: admin.shared.view().map(|view| sizes::held(&view, &snapshots)).unwrap_or_default(),
         progress: problems::standing(&snapshots).progress,
         roots: BTreeMap::new(),
@@ -247,7 +152,7 @@ async fn describe(admin: &Admin, is_brief: bool) -> Local {
     local
 }
 
-async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) -> Cluster {
+async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) -> Status<Keyspace> {
     let topology = &view.topology;
     let mut answers: BTreeMap<String, Local> = BTreeMap::from([(own.name.clone(), own)]);
     let mut silences = BTreeMap::new();
@@ -281,7 +186,12 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
         let answer = answers.get(&member.name);
         Node {
             name: member.name.clone(),
-            state: view.liveness_of(member.id),
+            state: match view.liveness_of(member.id) {
+                Liveness::Up => "up",
+                Liveness::Suspect => "suspect",
+                Liveness::Down => "down",
+            }
+            .into(),
             version: answer.and_then(|local| local.version.clone()),
             format: answer.and_then(|local| local.format),
             newest_protocol: answer.and_then(|local| local.newest_protocol),
@@ -304,8 +214,8 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             progress: answer.and_then(|local| local.progress),
             clock_ahead_ms: clocks.get(&member.id).copied().flatten(),
             primaries: topology.partitions.iter().filter(|p| p.owners.first() == Some(&member.id)).count(),
-            replicas: topology.partitions.iter().filter(|p| p.owners.contains(&member.id)).count(),
-            releasing: topology.partitions.iter().filter(|p| p.releasing.contains(&member.id)).count(),
+            replicas: topology.partitions.iter().filter(|p| p.owners.contains(&member.id)).count() as u64,
+            releasing: topology.partitions.iter().filter(|p| p.releasing.contains(&member.id)).count() as u64,
         }
     };
     // Older members take the upgraded ones for dead, and would advise to remove them.
@@ -316,12 +226,12 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
         let Local { sizes, progress, .. } = answers.get(&member.name)?;
         Some(Holding { member: member.id, sizes, is_behind: member.refilling || progress.is_some() })
     });
-    Cluster {
+    Status {
         epoch: topology.epoch.0,
         lineage: format!("{:016x}", topology.lineage),
         node: name(view.me),
         partition_count: topology.partition_count(),
-        placement: view.extension.settings.placement.name(),
+        placement: view.extension.settings.placement.name().into(),
         tokens: view.extension.settings.placement.token_count(),
         lead_zones: view.extension.lead_zones.clone(),
         protocol: view.extension.is_in_force().then_some(view.extension.protocol),

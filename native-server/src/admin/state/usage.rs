@@ -1,35 +1,25 @@
 //! The memory, CPU and clients of this node, for `/status`.
 
 use super::Admin;
+use crate::api::status::Usage;
 use crate::command::process::{cpu_seconds, resident_bytes};
-use serde::{Deserialize, Serialize};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 const SAMPLE_EVERY: Duration = Duration::from_secs(5);
 
-/// A figure is `None` if the member or its system does not tell it.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
-pub struct Usage {
-    memory_bytes: Option<u64>,
-    /// 100 is one core.
-    cpu_percent: Option<f64>,
-    clients: Option<usize>,
-}
-
-impl Usage {
-    pub fn of(admin: &Admin) -> Usage {
-        let (before, now) = (*admin.cpu_before.borrow(), CpuSample::now());
-        // The system counts in ticks, which would distort the first moments.
-        let cores = (now.seconds - before.seconds).max(0.0) / (now.at - before.at).as_secs_f64().max(1.0);
-        let memory_bytes = Some(resident_bytes()).filter(|bytes| *bytes > 0);
-        Usage {
-            memory_bytes,
-            // A system tells both or neither.
-            cpu_percent: memory_bytes.map(|_| (cores * 1_000.0).round() / 10.0),
-            clients: Some(admin.shared.connection_count.load(Ordering::Relaxed)),
-        }
+/// Measures this node's usage now.
+pub fn measure(admin: &Admin) -> Usage {
+    let (before, now) = (*admin.cpu_before.borrow(), CpuSample::now());
+    // The system counts in ticks, which would distort the first moments.
+    let cores = (now.seconds - before.seconds).max(0.0) / (now.at - before.at).as_secs_f64().max(1.0);
+    let memory_bytes = Some(resident_bytes()).filter(|bytes| *bytes > 0);
+    Usage {
+        memory_bytes,
+        // A system tells both or neither.
+        cpu_percent: memory_bytes.map(|_| (cores * 1_000.0).round() / 10.0),
+        clients: Some(admin.shared.connection_count.load(Ordering::Relaxed)),
     }
 }
 
