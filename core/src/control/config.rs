@@ -1,7 +1,7 @@
 //! Configuration of a control plane: the node's name and addresses, and how it begins when its data dir belongs to no
 //! cluster yet.
 
-use crate::base::{Epoch, KeyspaceId, Sabotage};
+use crate::base::{Epoch, KeyspaceId, Micros, Sabotage};
 use crate::message::JoinRequest;
 use crate::ring::{
     Durability, Extension, Keyspace, Member, Mode, PartitionState, Placement, Settings, Topology,
@@ -110,6 +110,8 @@ pub struct Config {
     /// The newest peer protocol that it speaks. A server gives that of [`crate::message::Protocols::ALL`];
     /// with the oldest one there, a simulated node plays the release before.
     pub newest_protocol: u16,
+    /// How long a member may be down before the others go on without it; `None` for ever.
+    pub away_max: Option<Micros>,
     /// Which bug is built in.
     pub sabotage: Sabotage,
     /// Whether anybody listens to events.

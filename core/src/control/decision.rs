@@ -281,10 +281,24 @@ impl Control {
         }
     }
 
-    /// Has the shards compare their data if a member could be marked away but for that, or this node be
-    /// refilled. Adds the request for that refill to the `departures` once they have.
-    fn check_away(&mut self, departures: &mut Vec<Departure>) {
-        let Some(Current { topology, me, .. }) = &self.current else { return };
+    /// Runs the away timer, and asks the members about their data if this node wants to be refilled.
+    pub(super) fn watch_refills(&mut self, now: Micros) {
+        let Some(current) = &self.current else { return };
+        let is_down = |id| self.detector.is_down(id);
+        if let Some(away_max) = self.config.away_max
+            && self.away_timer.tick(now, away_max, &current.topology, is_down)
+        {
+            self.schedule.look_again(now);
+        }
+        let lacks_room = self.away.wants_refill(now, current.topology.epoch);
+        self.refill.tick(now, current, lacks_room, is_down, &mut self.out);
+    }
+
+    /// Adds the departures that no operator asks for: of members that are down for long, and this node's own
+    /// refill. Has the shards compare their data where such a departure needs that.
+    fn add_refills(&mut self, departures: &mut Vec<Departure>) {
+        let Some(current @ Current { topology, me, .. }) = &self.current else { return };
+        departures.extend(self.away_timer.departures());
         let is_possible = |departure: &&Departure| {
             departure.how == Leave::Away
                 && !departure.is_under_way(topology)
@@ -301,7 +315,11 @@ impl Control {
             epoch: topology.epoch,
         };
         self.away.follow(member.map(candidate));
-        departures.extend(Some(refill).filter(|_| self.away.redundant() == Some(*me)));
+        if (self.refill.wants_repair() || self.away.redundant() == Some(*me))
+            && self.refill.wait(self.now, current, |id| self.detector.is_down(id)).is_none()
+        {
+            departures.push(refill);
+        }
     }
 
     /// Gathers what is requested and known now.
@@ -311,7 +329,7 @@ impl Control {
         judge: impl FnOnce(&Topology, &Requests<'_>) -> T,
     ) -> Option<T> {
         let mut departures = self.departures.requested(now);
-        self.check_away(&mut departures);
+        self.add_refills(&mut departures);
         let current = self.current.as_ref()?;
         self.settings.keep(|(epoch, _)| *epoch == current.topology.epoch);
         let settings: Vec<_> = self.settings.requested(now).into_iter().map(|(_, setting)| setting).collect();
@@ -362,12 +380,13 @@ impl Control {
                 && requests.users.is_empty()
                 && requests.settings.is_empty()
                 && requests.put_back.is_empty());
-            // No other member knows of a change of users, a lack of room, a comparison, an inheritance or a
-            // fork, so this node does not wait for its turn.
+            // No other member knows of a change of users, a lack of room, a comparison, a refill, an
+            // inheritance or a fork, so this node does not wait for its turn.
             let is_own = !requests.users.is_empty()
                 || !requests.settings.is_empty()
                 || requests.room.is_some()
                 || requests.redundant.is_some()
+                || requests.departures.iter().any(|departure| departure.how == Leave::Refill)
                 || requests.inheritance.is_some()
                 || !requests.forked.is_empty();
             (
@@ -645,6 +664,7 @@ impl Control {
         self.acceptor.follow(topology.epoch);
         self.proposer.reset();
         self.reports.follow(&topology, me);
+        self.refill.follow(&topology, me);
         self.departures.keep(|departure| {
             topology.member(departure.member).is_some() && !departure.is_under_way(&topology)
         });

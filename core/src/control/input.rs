@@ -9,6 +9,7 @@ use super::planning::users::UsersRequest;
 use crate::base::{Epoch, MemberId, PartitionId};
 use crate::message::ControlMessage;
 use crate::ring::{Report, ShardUse};
+use alloc::vec::Vec;
 
 /// What happened.
 #[derive(Debug, Clone)]
@@ -31,6 +32,8 @@ pub enum Input {
         /// What its hello has said, if it works.
         up: Option<Greeted>,
     },
+    /// These members run, and are refused for their older version. It replaces the last such list.
+    OlderMembers(Vec<MemberId>),
     /// A message named a newer epoch than this node knows.
     SawEpoch {
         /// Who sent it.
@@ -73,6 +76,15 @@ pub enum Input {
     Disk(ShardUse),
     /// In the view of this epoch a shard waits to erase its data, and to be refilled.
     AwaitsRefill(Epoch),
+    /// The disk of a shard has returned damaged data.
+    Damaged,
+    /// A shard has read all its data without an error, as [`scrub`](crate::ring::RefillStatus::scrub) asked.
+    Scrubbed {
+        /// Of the request.
+        number: u64,
+        /// A bit for each group of partitions that it serves.
+        groups: u16,
+    },
     /// A journal of this partition has forked.
     Forked {
         /// Which.

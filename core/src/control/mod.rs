@@ -82,6 +82,7 @@ use planning::inheritance::Inheritance;
 use planning::learners::Learners;
 use planning::newcomers::Joins;
 use planning::protocol_gate::ProtocolGate;
+use planning::refill::{AwayTimer, Refill};
 use planning::repeated::Repeated;
 use planning::reports::Reports;
 use planning::room::Room;
@@ -126,6 +127,8 @@ pub struct Control {
     accepted_loss: Repeated<()>,
     folder: FolderCheck,
     away: AwayCheck,
+    away_timer: AwayTimer,
+    refill: Refill,
     gate: ProtocolGate,
     /// Settings that the recovered cluster has yet to take over from this node.
     inheritance: Option<Inheritance>,
@@ -188,6 +191,8 @@ impl Control {
             accepted_loss: Repeated::default(),
             folder,
             away: AwayCheck::default(),
+            away_timer: AwayTimer::default(),
+            refill: Refill::new(Random::named(config.entropy, "refill").next_u64()),
             gate: ProtocolGate::new(config.newest_protocol),
             inheritance: kept[usize::from(SLOT_FORMER_TOPOLOGY)].as_deref().and_then(Inheritance::read),
             conflicts: Conflicts::default(),
@@ -346,12 +351,10 @@ impl Control {
             Input::Report(report) => self.on_report(now, report),
             Input::Persisted(ticket) => self.on_persisted(now, ticket),
             Input::Link { member, up } => self.on_link(now, member, up),
+            Input::OlderMembers(members) => self.away_timer.set_older(members),
             Input::SawEpoch { from, epoch } => self.fetcher.want(epoch, from),
             Input::Depart(departure) => {
-                // The node itself keeps asking that a member is marked away. That must not replace an
-                // operator's request.
-                let kind = |departure: &Departure| (departure.member, departure.how == Leave::Away);
-                self.departures.note(now, departure, |known, new| kind(known) == kind(new));
+                self.departures.note(now, departure, |known, new| known.member == new.member);
                 self.schedule.look_again(now);
             }
             Input::Assign(assignment) => {
@@ -383,6 +386,11 @@ impl Control {
                 self.away.on_refill_wish(now, epoch);
                 self.schedule.look_again(now);
             }
+            Input::Damaged => {
+                self.refill.on_damaged();
+                self.schedule.look_again(now);
+            }
+            Input::Scrubbed { number, groups } => self.refill.on_scrubbed(number, groups),
             Input::Disk(report) => self.on_disk(now, report),
             Input::Written => self.folder.on_written(),
             Input::Compared { number, group } => {
@@ -636,6 +644,11 @@ impl Control {
             Word::AcceptLoss => self.accept_loss(now),
             Word::CaughtUp { epoch } => self.on_caught_up(now, from, epoch),
             Word::Disk(disk) => self.room.on_member(from, disk),
+            Word::AskHealth(question) => self.out.say(from, self.refill.on_question(from, question)),
+            Word::Health(question, health) => {
+                self.refill.on_answer(from, question, health);
+                self.schedule.look_again(now);
+            }
         }
     }
 
@@ -687,6 +700,7 @@ impl Control {
             let is_down = |id| self.detector.is_down(id);
             let is_silent = |id| self.detector.is_silent(now, id);
             self.folder.tick(now, (is_silent, is_down), &mut self.durable, &mut self.out);
+            self.watch_refills(now);
             self.introduce_if_due(now);
             self.fetch(now);
             self.tell_reports(now);
@@ -798,6 +812,7 @@ impl Control {
             unreached: self.admission.unreached(now),
             behind: self.detector.suspicions().before(self.arrivals.overdue()),
             comparison: self.away.comparison(),
+            refill: self.refill.status(now, current, |id| self.detector.is_down(id)),
         };
         let now = self.time(now);
         if !view.clocks_ahead.is_empty() && view.own_clock_error_ms(now).is_some() {
@@ -838,6 +853,7 @@ impl Control {
             due.extend(self.introductions.wake_at(self.now, &self.folder, &self.detector));
             due.extend(self.fetcher.wake_at(self.newest_epoch(current)));
             due.extend(self.reports.wake_at());
+            due.extend(self.refill.wake_at());
             due.extend(self.proposer.wake_at());
             due.extend(self.schedule.wake_at(self.proposer.is_busy()));
         }

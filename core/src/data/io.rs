@@ -260,6 +260,15 @@ pub enum ToControl {
     /// In the view of this epoch the shard waits to erase its data, and to be refilled. It says so again and
     /// again.
     AwaitsRefill(Epoch),
+    /// Its disk has returned damaged data.
+    Damaged,
+    /// The shard has read all its data without an error, as the view asked.
+    Scrubbed {
+        /// Of the request.
+        number: u64,
+        /// A bit for each group of partitions that it serves.
+        groups: u16,
+    },
     /// How full its disk is. It says so again and again.
     Disk(ShardUse),
     /// A journal of this partition has forked.

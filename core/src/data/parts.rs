@@ -55,7 +55,7 @@ impl Parts {
             | PartId::Expiry => &mut self.journals,
             PartId::Scan => &mut self.scans,
             PartId::Replica => &mut self.replica,
-            PartId::Handoff | PartId::Transfer | PartId::AntiEntropy => self.repair.part(id),
+            PartId::Handoff | PartId::Transfer | PartId::AntiEntropy | PartId::Scrub => self.repair.part(id),
             PartId::Gc | PartId::Census => self.gc.part(id),
         }
     }

@@ -39,6 +39,7 @@ pub enum PartId {
     Handoff,
     Transfer,
     AntiEntropy,
+    Scrub,
     Gc,
     Census,
     Scan,

@@ -287,6 +287,7 @@ impl Shard {
                 Timer::Census => parts.gc.on_census_timer(cx),
                 Timer::Sweep => parts.gc.on_sweep_timer(cx),
                 Timer::Rebuild => cx.rebuild_next(),
+                Timer::Scrub => parts.repair.on_scrub_timer(cx),
                 Timer::Tick => {
                     cx.store.report_written(&mut cx.out);
                     gate.tick(cx);

@@ -49,6 +49,8 @@ pub enum Timer {
     Heartbeats,
     /// The time of a blocked client is over.
     Waits,
+    /// The next page of a scrub is due.
+    Scrub,
 }
 
 /// Times at which something is due. Two lanes take the many timers of requests, which come nearly in order, at the cost

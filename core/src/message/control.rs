@@ -205,6 +205,32 @@ pub enum Word {
     },
     /// This is how full my disk is. Said now and then with the answer to a probe. Protocol 7.
     Disk(DiskUse),
+    /// I want to be refilled. Is your data intact? Protocol 7.
+    AskHealth(HealthQuestion),
+    /// The answer to that question. Protocol 7.
+    Health(HealthQuestion, DataHealth),
+}
+
+/// The question of a member that wants to give up its data. It comes back with the answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HealthQuestion {
+    /// The same for all repetitions of the question.
+    pub nonce: u64,
+    /// The asker's monotonic time.
+    pub sent: Micros,
+    /// The receiver must read all its data, once for each nonce, before it calls it intact.
+    pub wants_scrub: bool,
+}
+
+/// What a member says about its data. On the wire: add, never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DataHealth {
+    /// It has met no damage.
+    Intact = 0,
+    /// It is still reading its data.
+    Scrubbing = 1,
+    /// Its disk has returned damaged data.
+    Damaged = 2,
 }
 
 /// Who wants to become a member, or to come back as one.
@@ -417,6 +443,8 @@ impl Word {
             Word::AcceptLoss => 28,
             Word::CaughtUp { .. } => 29,
             Word::Disk(_) => 30,
+            Word::AskHealth(_) => 31,
+            Word::Health(..) => 32,
         }
     }
     fn encode(&self, w: &mut Writer<'_>) {
@@ -481,6 +509,11 @@ impl Word {
             }
             Word::Joining(request) => request.encode(w),
             Word::Disk(disk) => disk.encode(w),
+            Word::AskHealth(question) => question.encode(w),
+            Word::Health(question, health) => {
+                question.encode(w);
+                w.u8(*health as u8);
+            }
             Word::Start { nonce, sent, mark } => {
                 w.u64(*nonce);
                 w.varint(sent.0);
@@ -549,8 +582,31 @@ impl Word {
             28 => Word::AcceptLoss,
             29 => Word::CaughtUp { epoch: Epoch(r.varint()?) },
             30 => Word::Disk(DiskUse::decode(r)?),
+            31 => Word::AskHealth(HealthQuestion::decode(r)?),
+            32 => {
+                let question = HealthQuestion::decode(r)?;
+                let health = match r.u8()? {
+                    0 => DataHealth::Intact,
+                    1 => DataHealth::Scrubbing,
+                    2 => DataHealth::Damaged,
+                    _ => return Err(r.error("a known state of a member's data")),
+                };
+                Word::Health(question, health)
+            }
             _ => return Err(r.error("a known control message")),
         })
+    }
+}
+
+impl HealthQuestion {
+    fn encode(&self, w: &mut Writer<'_>) {
+        w.u64(self.nonce);
+        w.varint(self.sent.0);
+        w.u8(u8::from(self.wants_scrub));
+    }
+
+    fn decode(r: &mut Reader<'_>) -> Result<HealthQuestion, DecodeError> {
+        Ok(HealthQuestion { nonce: r.u64()?, sent: Micros(r.varint()?), wants_scrub: r.u8()? != 0 })
     }
 }
 
@@ -666,6 +722,7 @@ mod tests {
             Report::Refilled { partition, epoch },
             Report::HandedOver { partition, epoch },
         ];
+        let question = HealthQuestion { nonce: 1, sent: Micros(2), wants_scrub: true };
         let words = [
             Word::Gossip,
             Word::Probe { nonce: 1, incarnation: 2, suspected: true },
@@ -693,6 +750,8 @@ mod tests {
             Word::PutBack { start: 5, misled: alloc::vec![MemberId(2)] },
             Word::AcceptLoss,
             Word::CaughtUp { epoch },
+            Word::AskHealth(question),
+            Word::Health(question, DataHealth::Damaged),
             Word::Disk(DiskUse {
                 space: DiskSpace { total_bytes: 1 << 40, free_bytes: 9, floor_bytes: 8 },
                 usual_bytes: 7,

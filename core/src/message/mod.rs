@@ -12,8 +12,8 @@ mod pieces;
 mod vote;
 
 pub use control::{
-    ControlMessage, Header, JoinRequest, NEWS_COUNT_MAX, News, SUSPICION_COUNT_MAX, StartMark, Suspicion,
-    Word,
+    ControlMessage, DataHealth, Header, HealthQuestion, JoinRequest, NEWS_COUNT_MAX, News,
+    SUSPICION_COUNT_MAX, StartMark, Suspicion, Word,
 };
 pub use data::{
     Before, DataMessage, Forward, ForwardAnswer, Listing, OpId, PAGE_COUNT_MAX, PagedCell, Position, Pull,

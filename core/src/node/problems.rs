@@ -6,6 +6,7 @@
 mod catching_up;
 mod conflicts;
 mod copies;
+mod damage;
 mod room;
 
 pub use catching_up::CATCHING_UP_SECONDS;
@@ -217,8 +218,6 @@ pub enum Disk {
     },
     /// A write or a sync has failed, for this reason.
     Failed(String),
-    /// A read has returned damaged data.
-    Damaged,
 }
 
 impl Disk {
@@ -383,12 +382,8 @@ impl List {
                 format!("the disk of {name} has failed, and it takes no writes: {why}"),
                 Remedy::CheckDiskAndRestart,
             ),
-            Disk::Damaged => self.critical(
-                Code::DiskFailed,
-                format!("the disk of {name} has returned damaged data"),
-                Remedy::CheckDisk,
-            ),
         }
+        self.0.extend(view.and_then(|view| damage::problem(view, name)));
         if facts.is_behind_topology {
             self.critical(
                 Code::BehindTopology,

@@ -62,6 +62,12 @@ pub enum Remedy {
     CheckDiskAndRestart,
     /// Check the disk; the node is refilled.
     CheckDisk,
+    /// Replace the damaged disk of this member, which is not refilled.
+    ReplaceDisk(String),
+    /// Wait for a merge or for another member's refill, unless that needs the damaged data of this member.
+    AwaitOrReplaceDisk(String),
+    /// Upgrade all members, so that a damaged one can be refilled.
+    FinishUpgradeToRefill,
     /// Correct a file, and have it read again.
     CorrectFile,
     /// Replace the certificate.
@@ -184,9 +190,21 @@ impl fmt::Display for Remedy {
                 f,
                 "check the disk and restart the node; if other members have its keys, they also refill it on a new disk; keep the old one until then"
             ),
-            Remedy::CheckDisk => {
-                write!(f, "check the disk; the others refill the node once all of them are up")
-            }
+            Remedy::CheckDisk => write!(f, "check the disk, and keep all other members running"),
+            Remedy::ReplaceDisk(name) => write!(
+                f,
+                "replace the disk of {name}, keep its old folder, and follow `kvorum status`, which shows whether \
+                 writes are at risk; if no other member has its keys, restore a backup"
+            ),
+            Remedy::AwaitOrReplaceDisk(name) => write!(
+                f,
+                "wait; if that does not advance, it needs the damaged data: {}",
+                Remedy::ReplaceDisk(name.clone())
+            ),
+            Remedy::FinishUpgradeToRefill => write!(
+                f,
+                "finish the upgrade: restart the other members with this version, one at a time; or replace the disk"
+            ),
             Remedy::CorrectFile => write!(
                 f,
                 "correct the file, and send SIGHUP again if it is that of --config; a restart would fail"

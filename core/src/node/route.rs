@@ -68,6 +68,8 @@ pub fn told(word: ToControl) -> control::Input {
         ToControl::Forked { partition, since } => control::Input::Forked { partition, since },
         ToControl::CaughtUp { epoch, groups } => control::Input::CaughtUp { epoch, groups },
         ToControl::AwaitsRefill(epoch) => control::Input::AwaitsRefill(epoch),
+        ToControl::Damaged => control::Input::Damaged,
+        ToControl::Scrubbed { number, groups } => control::Input::Scrubbed { number, groups },
         ToControl::Disk(report) => control::Input::Disk(report),
         ToControl::Written => control::Input::Written,
         ToControl::Compared { number, group } => control::Input::Compared { number, group },

@@ -43,6 +43,8 @@ pub struct ClusterView {
     pub behind: Vec<MemberId>,
     /// Set while this node wants a member marked away: its shards have the other owners compare their data first.
     pub comparison: Option<Comparison>,
+    /// Whether this node's data is damaged, and what its refill waits for.
+    pub refill: RefillStatus,
 }
 
 /// What a node knows about the age of its own data folder.
@@ -108,6 +110,32 @@ pub struct Comparison {
     pub number: u64,
 }
 
+/// What a node knows about damaged data, and about a refill that it wants for itself.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct RefillStatus {
+    /// Its disk has returned damaged data.
+    pub is_damaged: bool,
+    /// It was refilled after damage since it started, which happens only once.
+    pub was_refilled: bool,
+    /// Why it must not give up its data yet, if it wants to.
+    pub wait: Option<RefillWait>,
+    /// The number of the scrub for which a damaged member waits: the shards read all their data.
+    pub scrub: Option<u64>,
+}
+
+/// Why a node cannot rely on the other members' data. The gravest reason sorts first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RefillWait {
+    /// It cannot ask them before the cluster has switched to peer protocol 7.
+    Upgrade,
+    /// The disk of this member has returned damaged data.
+    Damaged(MemberId),
+    /// This member has not answered lately.
+    Silent(MemberId),
+    /// This member is still reading its data.
+    Scrubbing(MemberId),
+}
+
 impl ClusterView {
     /// A view with nothing beyond it.
     pub fn plain(view: View) -> ClusterView {
@@ -125,6 +153,7 @@ impl ClusterView {
             unreached: Vec::new(),
             behind: Vec::new(),
             comparison: None,
+            refill: RefillStatus::default(),
         }
     }
 

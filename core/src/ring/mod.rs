@@ -30,7 +30,8 @@ pub use ancestry::{Ancestor, Ancestry};
 pub use claim::{Claim, ClaimReport, Claimants, Share, claim};
 #[doc(hidden)]
 pub use cluster_view::{
-    CLOCK_TOLERANCE_MS, ClusterView, Comparison, Conflict, ConflictKind, Folder, wall_offset_ms,
+    CLOCK_TOLERANCE_MS, ClusterView, Comparison, Conflict, ConflictKind, Folder, RefillStatus, RefillWait,
+    wall_offset_ms,
 };
 #[doc(hidden)]
 pub use disk_use::{DiskSpace, DiskUse, Disks, LARGE_COUNT_MAX, ShardUse, Stop};

@@ -12,7 +12,6 @@ mod http;
 mod cluster;
 mod keys;
 mod observe;
-mod refill;
 
 mod router;
 
@@ -82,7 +81,6 @@ pub fn start(
                 tokio::spawn(zone::claim(admin.clone(), zone));
             }
             tokio::spawn(client_calls::serve(admin.clone(), admin_calls));
-            tokio::spawn(refill::watch(admin.clone()));
             let listener = tokio::net::TcpListener::from_std(listener)?;
             let certificates = shared.settings.certificates.clone();
             let listener = early::Queue { waiting, listener, certificates };

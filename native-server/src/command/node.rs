@@ -58,8 +58,6 @@ pub struct NodeSettings {
     pub channels: Arc<Channels>,
     /// What the other members have told of themselves.
     pub members: Arc<MemberStates>,
-    /// After so long the others go on without a member that is down; `None`: never.
-    pub away_max: Option<std::time::Duration>,
     /// Budget of memtables and block caches.
     pub memory_bytes: u64,
     /// The memory that its clients share, on top of that.

@@ -1,14 +1,15 @@
 //! Drives the control plane of the node, on data thread 0. This part owns the machine. In the node's shared state it changes the
-//! users, the stage, the sizes of disks, and the flags for a discarded or outdated store; the thread routes all its
+//! users, the stage, the sizes of disks, and the flag for an outdated store; the thread routes all its
 //! other outputs.
 
 use super::context::Context;
 use super::notices::{JoinNotices, log_notice, refused_by_cluster};
 use super::shared::Shared;
-use kvorum_core::base::{Micros, Now};
+use kvorum_core::base::{MemberId, Micros, Now};
 use kvorum_core::control::{Control, Input, Notice};
 use kvorum_core::node::{Wanted, wanted};
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 /// The control plane and what it is driven with. Runs on thread 0, beside shard 0.
 pub struct ControlDriver {
@@ -18,13 +19,15 @@ pub struct ControlDriver {
     has_run: bool,
     /// Of a node that is no member yet: what the log was told about its waiting.
     joining: Option<JoinNotices>,
+    /// The members that run an older version, as the machine was last told.
+    older: Vec<MemberId>,
 }
 
 impl ControlDriver {
     /// A driver for a machine that has not run yet; `seed` is whom it asks to be taken in, if it is no member yet.
     pub fn new(control: Control, seed: Option<String>) -> ControlDriver {
         let joining = seed.map(JoinNotices::new);
-        ControlDriver { control, is_traced: false, has_run: false, joining }
+        ControlDriver { control, is_traced: false, has_run: false, joining, older: Vec::new() }
     }
     /// The state of the log about joining, until the node is a member.
     pub fn joining(&mut self, cx: &Context<'_>) -> Option<&mut JoinNotices> {
@@ -46,6 +49,11 @@ impl ControlDriver {
     /// Feeds the inputs, logs the notices, and hands all other outputs to `want`.
     pub fn drive(&mut self, now: Now, shared: &Shared, inputs: Vec<Input>, mut want: impl FnMut(Wanted)) {
         self.has_run = true;
+        let older = self.control.view().map(|view| shared.reach.answers(view, Instant::now()).older);
+        if let Some(older) = older.filter(|older| *older != self.older) {
+            self.older.clone_from(&older);
+            self.control.handle(now, Input::OlderMembers(older));
+        }
         for input in inputs {
             self.control.handle(now, input);
         }
@@ -59,9 +67,6 @@ impl ControlDriver {
                     match notice {
                         Notice::Refused(why) => shared.fail(refused_by_cluster(&why)),
                         Notice::Left => shared.leave(),
-                        Notice::DataDamaged | Notice::RefillGoesOn => {
-                            shared.has_discarded.store(true, Ordering::Relaxed)
-                        }
                         _ => {}
                     }
                 }

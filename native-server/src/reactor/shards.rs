@@ -19,11 +19,9 @@ use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::data::{
     Input, Output, Priority, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input,
 };
-use kvorum_core::lsm::Error as EngineError;
 use kvorum_core::message::{DataMessage, PeerMessage};
 use kvorum_core::node::told;
 use kvorum_core::storage::Storage;
-use std::sync::atomic::Ordering;
 
 /// How often a shard's counters are published.
 const PUBLISH_EVERY: Micros = Micros::from_millis(100);
@@ -230,10 +228,6 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
                     let ShardDriver { shard, disk, tables, notices, .. } = &mut *driver;
                     let error = shard.locate(engine_key.as_ref(), error, disk, &mut tables.cache());
                     notices.unreadable(now.mono, &error);
-                    // A value that is intact but cannot be decoded may be the same on every replica.
-                    if matches!(error, EngineError::Corruption { .. }) {
-                        self.cx.shared.is_damaged.store(true, Ordering::Relaxed);
-                    }
                 }
                 Output::MakeSteps => {
                     let in_place = in_place.get_or_insert_with(InPlace::start);

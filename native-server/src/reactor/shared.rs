@@ -140,10 +140,6 @@ pub struct Shared {
     /// Set before the shards are, if an earlier process was a member with this data folder: the stores of the members that
     /// have confirmed all its broadcasts.
     pub before_restart: OnceLock<Vec<u64>>,
-    /// The disk has returned damaged data.
-    pub is_damaged: AtomicBool,
-    /// This process has thrown its data away for that reason.
-    pub has_discarded: AtomicBool,
     /// Client connections open now, over all threads.
     pub connection_count: AtomicUsize,
     /// Client connections since the start.
@@ -195,8 +191,6 @@ impl Shared {
             fatal: Mutex::new(None),
             has_left: AtomicBool::new(false),
             before_restart: OnceLock::new(),
-            is_damaged: AtomicBool::new(false),
-            has_discarded: AtomicBool::new(false),
             connection_count: AtomicUsize::new(0),
             connection_total: AtomicU64::new(0),
             clients: Mutex::new(BTreeMap::new()),

@@ -393,7 +393,6 @@ fn settings(
         monitors: crate::command::Monitors::new(budget.bytes_max()).into(),
         members: MemberStates::new(channels.clone()).into(),
         channels,
-        away_max: options.away_max.0,
         zone: options.zone.clone(),
         memory_bytes,
         step_bytes_max: options.step_bytes_max(),
@@ -555,6 +554,7 @@ fn control(
         start,
         entropy: random()?,
         newest_protocol: Protocols::ALL.newest,
+        away_max: options.away_max.0.map(|time| Micros(time.as_micros().try_into().unwrap_or(u64::MAX))),
         sabotage: Sabotage::NONE,
         trace: false,
     };

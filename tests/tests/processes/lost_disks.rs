@@ -5,7 +5,7 @@ use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::disks::{SlowSyncs, lose_disk};
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
-use kvorum_tests::wait::until;
+use kvorum_tests::wait::{until, until_true};
 use kvorum_tests::{conversation, http};
 use std::time::Duration;
 
@@ -114,6 +114,22 @@ fn a_node_whose_data_is_damaged_is_refilled_by_the_others() {
     cluster.spawn(2);
     cluster.spawn(0);
     cluster.wait_whole();
+}
+
+/// Each node announces 127.0.0.2, where only its peer port listens.
+#[test]
+fn a_damaged_node_is_refilled_although_no_member_reaches_the_admin_port_of_another() {
+    let flags = ["--memory", "8M", "--partitions", "64", "--advertise", "127.0.0.2"];
+    let cluster = Cluster::empty().start_with(3, &flags, |node| node.peer.set_ip([127, 0, 0, 2].into()));
+    let local = || http::get(cluster[2].admin, "/status?local=1").unwrap().text();
+    let status = Status::of(&cluster[2].url()).unwrap();
+    assert!(status.agreement().is_err(), "the other members' admin ports have answered");
+    cluster[0].client().set_keys(6_000, &"v".repeat(1_000)).unwrap();
+    until_true(FILLED_WITHIN, "a table is written", || damage_tables(&cluster[2].data) > 0);
+    until_true(FILLED_WITHIN, "it is refilled", || {
+        assert_eq!(count_there(&mut cluster[2].client(), 6_000), 120);
+        cluster[2].log().contains("is damaged: it is thrown away") && local().contains(r#""damaged":false"#)
+    });
 }
 
 // Tier: long

@@ -30,6 +30,8 @@ export const MESSAGE_KINDS = Object.freeze({
   28: "AcceptLoss",
   29: "CaughtUp",
   30: "Disk",
+  31: "AskHealth",
+  32: "Health",
   257: "Write",
   258: "WriteAnswer",
   259: "Read",

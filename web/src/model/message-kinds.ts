@@ -58,7 +58,7 @@ const PROBE = look("probe", "flight.probe");
 const REPAIR = look("probe", "flight.repair");
 
 const LOOKS: ReadonlyMap<string, Look> = new Map([
-  ...["Join", "Welcome", "Refused", "Who", "Here", "Introduction", "Gossip", "Start", "StartKnown", "PutBack", "AcceptLoss", "CaughtUp", "Disk"].map((name) => [name, GOSSIP] as const),
+  ...["Join", "Welcome", "Refused", "Who", "Here", "Introduction", "Gossip", "Start", "StartKnown", "PutBack", "AcceptLoss", "CaughtUp", "Disk", "AskHealth", "Health"].map((name) => [name, GOSSIP] as const),
   ...["Probe", "Ack", "Clock", "ProbeFor", "ProbedFor", "Still", "StillHere"].map((name) => [name, PROBE] as const),
   ...["Fetch", "Topology", "Prepare", "Promise", "Accept", "Accepted", "Reject", "Reports", "Joining"].map((name) => [name, GOSSIP] as const),
   ["Write", look("request", "flight.write")],

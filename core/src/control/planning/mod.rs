@@ -4,6 +4,7 @@
 //! - `learners` says when the new owners of a partition get their votes.
 //! - `departure` says who may leave, and `away` whether the others can do without a member's data.
 //!   `forecast` says how full their disks would be.
+//! - `refill` says when a member's data is given up without an operator: after `--away-max`, or after damage.
 //! - `assignment`, `keyspaces`, `setting` and `users` are requests of operators, which `repeated` keeps.
 //! - `reports` keeps what shards say, and `protocol_gate` whether all members speak the newest protocol.
 //! - `moves` turns a claim into moves. `room` knows the members' disks, `disk_news` says when they are told of this one, and
@@ -27,6 +28,7 @@ pub mod learners;
 pub mod moves;
 pub mod newcomers;
 pub mod protocol_gate;
+pub mod refill;
 pub mod repeated;
 pub mod reports;
 pub mod room;

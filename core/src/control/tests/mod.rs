@@ -6,6 +6,7 @@ mod forming;
 mod joining;
 mod leaving;
 mod liveness;
+mod refills;
 mod settings;
 mod upgrading;
 mod world;

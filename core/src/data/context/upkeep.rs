@@ -89,7 +89,8 @@ impl Context {
             | Timer::Rebuild
             | Timer::Steps
             | Timer::Heartbeats
-            | Timer::Waits => return,
+            | Timer::Waits
+            | Timer::Scrub => return,
         };
         self.timers.set(self.now.mono + every, timer);
     }

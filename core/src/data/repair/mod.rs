@@ -4,6 +4,7 @@
 //! - `transfer` fetches the partitions that this node gains or has lost, and `release` deletes what it must not keep.
 //! - `meter` times those transfers, together with the journals that catch up. `room` reports how they fit the disk.
 //! - `anti_entropy` compares Merkle trees with the other owners. Read repair is part of a get.
+//! - `scrub` reads all data, to find damage before another member gives up its copy.
 //!
 //! Each has its own state. Only repair changes [`Context::status`], by which the other parts know what this node lacks.
 
@@ -13,6 +14,7 @@ mod handoff;
 mod meter;
 mod release;
 mod room;
+mod scrub;
 mod transfer;
 
 pub use anti_entropy::AntiEntropy;
@@ -29,6 +31,7 @@ use catch_up::CatchUp;
 use handoff::Handoff;
 use meter::Meter;
 use room::RoomReports;
+use scrub::Scrub;
 use transfer::Transfer;
 
 #[derive(Debug, Clone)]
@@ -39,6 +42,7 @@ pub struct Repair {
     anti_entropy: AntiEntropy,
     meter: Meter,
     room: RoomReports,
+    scrub: Scrub,
 }
 
 impl Repair {
@@ -50,6 +54,7 @@ impl Repair {
             anti_entropy: AntiEntropy::new(),
             meter: Meter::default(),
             room: RoomReports::default(),
+            scrub: Scrub::default(),
         }
     }
     pub fn part(&mut self, id: PartId) -> &mut dyn Part {
@@ -57,6 +62,7 @@ impl Repair {
             PartId::Handoff => &mut self.handoff,
             PartId::Transfer => &mut self.transfer,
             PartId::AntiEntropy => &mut self.anti_entropy,
+            PartId::Scrub => &mut self.scrub,
             _ => unreachable!("the shard asks only for parts of repair"),
         }
     }
@@ -116,6 +122,7 @@ impl Repair {
             self.transfer.tick(cx, journals);
         }
         self.room.tick(cx);
+        self.scrub.read_next(cx);
         self.meter.tick(cx.now().mono, Progress::sum(journals.progress(), self.transfer.progress()));
     }
 
@@ -127,6 +134,10 @@ impl Repair {
     /// Whether it waits for a page of a partition.
     pub fn is_pulling(&self) -> bool {
         self.transfer.op_count() > 0
+    }
+
+    pub fn on_scrub_timer(&mut self, cx: &mut Context) {
+        self.scrub.read_next(cx);
     }
 
     /// Starts anti-entropy with the next peer.

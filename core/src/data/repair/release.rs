@@ -4,7 +4,8 @@
 //! is tried again with the next tick.
 //!
 //! A node that has asked for its refill has voted until that was decided. So it erases nothing before the other
-//! owners have caught up with each other in a repair round of that epoch or a later one (`gc/rounds.rs`).
+//! owners have caught up with each other in a repair round of that epoch or a later one (`gc/rounds.rs`), nor
+//! while their own data may be damaged (`control/planning/refill.rs`).
 
 use crate::base::trace::Kind;
 use crate::base::{Bug, Epoch, MemberId, Members, PartitionId};
@@ -52,7 +53,7 @@ pub fn empty_if_void(cx: &mut Context) {
     }
 }
 
-/// Whether this node has asked for its refill, and may still hold writes that only one other member has.
+/// Whether this node has asked for its refill, and may still hold writes that at most one other member can read.
 fn awaits_others(cx: &Context) -> bool {
     let (view, topology) = (cx.view(), &*cx.view().topology);
     // Rounds need settled partitions, and a move may wait for this very refill.
@@ -61,9 +62,9 @@ fn awaits_others(cx: &Context) -> bool {
     // Damaged hints cannot be delivered. Those for a member that is away would have to go to this node too.
     let has_hints = !cx.store.is_damaged()
         && cx.store.hints().targets().any(|target| topology.member(target).is_some_and(|it| !it.away));
+    let awaits_round = has_hints || cx.groups().any(|group| cx.status.redundant_groups & 1 << group == 0);
     view.extension.has_asked_for_refill(topology, view.me)
-        && is_settled
-        && (has_hints || cx.groups().any(|group| cx.status.redundant_groups & 1 << group == 0))
+        && (view.refill.wait.is_some() || (is_settled && awaits_round))
 }
 
 fn on_dropped(cx: &mut Context, partition: PartitionId) {

@@ -6,7 +6,7 @@
 use super::key_map::KeyMap;
 use super::{Store, key};
 use crate::base::{BTreeMap, BTreeSet, PartitionId};
-use crate::data::io::{Outbox, Output, Priority, Work};
+use crate::data::io::{Outbox, Output, Priority, ToControl, Work};
 use crate::data::pending::{PartId, Token};
 use crate::lsm;
 use crate::value::Span;
@@ -135,13 +135,26 @@ impl Store {
     }
     /// Tells the operator why a read has failed.
     pub fn on_unreadable(&mut self, out: &mut Outbox, error: lsm::Error) -> Unreadable {
+        self.report_unreadable(out, None, error);
+        Unreadable
+    }
+
+    /// The same with the key, if the error does not name it. Control hears of damage too.
+    pub(super) fn report_unreadable(
+        &mut self,
+        out: &mut Outbox,
+        engine_key: Option<Bytes>,
+        error: lsm::Error,
+    ) {
+        // A value that is intact but cannot be decoded may be the same on every replica, so it is no damage.
         if matches!(error, lsm::Error::Corruption { .. }) {
             self.checkpoints.give_up();
             self.is_damaged = true;
+            out.push(Output::Control(ToControl::Damaged));
         }
-        out.push(Output::Unreadable { engine_key: None, error });
-        Unreadable
+        out.push(Output::Unreadable { engine_key, error });
     }
+
     /// The value for the next waiter of a read. If one before it has written the key, memory knows better than the disk.
     pub fn value_of(&mut self, read: &FinishedRead) -> ReadResult {
         if read.last == self.last {

@@ -16,7 +16,7 @@ use super::key::{self, Bound, bound_of, place_in};
 use super::page::PageRange;
 use super::tree::Weight;
 use crate::base::{Micros, PartitionId, Sabotage, VecSet};
-use crate::data::io::{Outbox, Output, Priority, Work};
+use crate::data::io::{Outbox, Priority, Work};
 use crate::lsm::{self, BlockCache, ScanPage};
 use crate::storage::Storage;
 use alloc::vec::Vec;
@@ -178,7 +178,7 @@ impl Store {
     }
     pub fn on_rebuild_page(&mut self, out: &mut Outbox, now: Micros, result: Result<ScanPage, lsm::Error>) {
         for (cell_key, error) in self.add_to_trees(now, result) {
-            out.push(Output::Unreadable { engine_key: Some(cell_key), error });
+            self.report_unreadable(out, Some(cell_key), error);
         }
     }
     /// Reads all that is left, here and now. Returns each place that is damaged.

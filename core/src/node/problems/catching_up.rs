@@ -52,6 +52,9 @@ fn awaited(view: &ClusterView) -> String {
     if let Some(obstacle) = refill.obstacle(topology, |id| view.liveness_of(id) == Liveness::Down) {
         return format!("once that is safe ({})", obstacle.why);
     }
+    if let Some(wait) = view.refill.wait {
+        return format!("once that is safe ({})", super::damage::reason(view, wait));
+    }
     if topology.partitions.iter().any(|state| !state.next.is_empty() || !state.releasing.is_empty()) {
         return "once no partition moves".into();
     }

@@ -235,3 +235,37 @@ fn a_key_that_cannot_be_sent_is_listed_without_its_name() {
         text.contains("database 2 has 130 MiB") && text.contains("log of n0") && !text.contains("secret")
     );
 }
+
+#[test]
+fn a_damaged_node_says_what_its_refill_waits_for() {
+    use crate::ring::RefillWait::{Damaged, Scrubbing, Silent, Upgrade};
+    let expect = |change: &dyn Fn(&mut ClusterView), reason: &str, step: &str| {
+        let mut view = cluster(3);
+        view.refill.is_damaged = true;
+        change(&mut view);
+        let Problem { code, message, next_step, .. } = list(&view).remove(0);
+        assert_eq!(code, Code::DiskFailed);
+        assert!(message.contains(reason) && next_step.contains(step), "{message}; {next_step}");
+    };
+    let other = MemberId(2);
+    for (wait, reason, step) in [
+        (Upgrade, "not switched to peer protocol 7", "finish the upgrade"),
+        (Damaged(other), "because the disk of n2 has returned", "replace the disk of n0"),
+        (Silent(other), "n2 has not answered", "--peer of n2"),
+        (Scrubbing(other), "n2 is still checking", "keep all other members running"),
+    ] {
+        expect(&|view| view.refill.wait = Some(wait), reason, step);
+    }
+    expect(&|view| view.view.liveness = vec![(other, Liveness::Down)], "when n2 is up", "start it");
+    expect(
+        &|view| Arc::make_mut(&mut view.view.topology).members[2].refilling = true,
+        "n2",
+        "does not advance",
+    );
+    expect(
+        &|view| Arc::make_mut(&mut view.extension).merging = vec![PartitionId(0)],
+        "merged",
+        "does not advance",
+    );
+    expect(&|view| view.refill.was_refilled = true, "not refilled again", "replace the disk of n0");
+}

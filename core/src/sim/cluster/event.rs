@@ -19,8 +19,6 @@ pub(crate) enum Event {
     OperatorAsks(NodeIndex),
     /// An operator looks at the lists of problems.
     OperatorLooks,
-    /// Nodes check which members are down.
-    Watch,
     /// An operator runs `kvorum node confirm-clock`.
     ClockConfirmed(NodeIndex),
     /// A timer of a workload is due.

@@ -121,8 +121,6 @@ pub(crate) struct Host {
     pub first_zone: Option<String>,
     /// The plan of its drain, if an operator has read one.
     pub plan: Option<SeenPlan>,
-    /// Since when the others take it for gone.
-    pub down_since: Option<Micros>,
     pub inbox: Vec<Arrival>,
     /// When it was last paused or resumed.
     pub unsteady_at: Micros,
@@ -165,7 +163,6 @@ impl Host {
             zone: None,
             first_zone: None,
             plan: None,
-            down_since: None,
             inbox: Vec::new(),
             unsteady_at: Micros(0),
             troubled_at: Micros(0),

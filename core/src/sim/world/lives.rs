@@ -52,6 +52,7 @@ impl World {
             start,
             entropy: host.entropy(),
             newest_protocol: host.release.start(host.store),
+            away_max: options.away_max,
             sabotage: options.sabotage,
             trace: true,
         };

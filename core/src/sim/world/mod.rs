@@ -98,7 +98,6 @@ impl World {
         {
             world.report(Checker::Invariant, format!("the disks of format 1 cannot be written: {error}"));
         }
-        world.watch();
         world
     }
 
@@ -241,7 +240,6 @@ impl World {
             Event::StartsAgain(node) => self.start(node),
             Event::OperatorAsks(node) => self.ask_for(node),
             Event::OperatorLooks => self.follow_problems(),
-            Event::Watch => self.watch(),
             Event::ClockConfirmed(node) => self.confirm_clock(node),
             Event::Timer(id, timer) => self.with_workload(id, |workload, cx| workload.tick(cx, timer)),
         }

@@ -5,16 +5,13 @@ use super::World;
 use crate::base::Micros;
 use crate::control::{Assigned, Assignment, Departure, DeparturePlan, Leave, Setting};
 use crate::node::Input;
-use crate::ring::{Liveness, Topology};
+use crate::ring::Topology;
 use crate::sim::cluster::{Event, Host, Leaving, SeenPlan, Way};
 use crate::sim::script::NodeIndex;
 use alloc::{format, string::String};
 
 /// Between two requests.
 const ASK_EVERY: Micros = Micros::from_millis(500);
-
-/// Between two looks at who is down.
-pub(crate) const WATCH_EVERY: Micros = Micros::from_millis(200);
 
 impl World {
     /// A node is to leave.
@@ -128,29 +125,6 @@ impl World {
             _ => None,
         };
         [leave, host.zone.clone().and_then(|zone| assign(Assigned::Zone(zone)))]
-    }
-
-    /// As each server does: wishes that the others go on without members that have been down for long.
-    pub(super) fn watch(&mut self) {
-        let Some(away_max) = self.cluster.options.away_max else { return };
-        self.cluster.queue.add(self.cluster.now + WATCH_EVERY, Event::Watch);
-        let Some(view) = self.cluster.best_view().map(|(_, view)| view.clone()) else { return };
-        let now = self.cluster.now;
-        for index in 0..self.cluster.hosts.len() {
-            let member = view.topology.member_named(&self.cluster.hosts[index].name).map(|member| member.id);
-            let down = member.filter(|member| view.liveness_of(*member) == Liveness::Down);
-            let host = &mut self.cluster.hosts[index];
-            let Some(member) = down else {
-                host.down_since = None;
-                continue;
-            };
-            if now.since(*host.down_since.get_or_insert(now)) >= away_max {
-                let departure = Departure::new(member, Leave::Away);
-                if !departure.is_under_way(&view.topology) {
-                    self.ask_another(NodeIndex(index as u8), Input::Depart(departure));
-                }
-            }
-        }
     }
 
     /// A node has heard that it is no member any more: its process ends.

@@ -90,6 +90,10 @@ impl World {
                     self.confirm_clock(node);
                 }
             }
+            Remedy::ReplaceDisk(_) | Remedy::AwaitOrReplaceDisk(_) => {
+                self.replace_disk(node);
+                return true;
+            }
             // The run fails if waiting does not help.
             Remedy::Wait
             | Remedy::AwaitCatchUp
@@ -109,8 +113,8 @@ impl World {
             | Remedy::CorrectOwnClock
             | Remedy::CorrectWrongClock
             | Remedy::CheckClocksOrMove => {}
-            // The script says which machines there are.
-            Remedy::AddRoom { .. } | Remedy::AddNode => {}
+            // The script says which machines there are, and which release they run.
+            Remedy::AddRoom { .. } | Remedy::AddNode | Remedy::FinishUpgradeToRefill => {}
             // Only a server has these problems.
             Remedy::FinishUpgrade
             | Remedy::CorrectFile
@@ -119,6 +123,13 @@ impl World {
             | Remedy::DropModeOrMove => {}
         }
         false
+    }
+
+    fn replace_disk(&mut self, node: NodeIndex) {
+        self.move_aside(node);
+        self.checkers.keys.on_disk_failed(&self.cluster);
+        self.cluster.healed_at = Some(self.cluster.now);
+        self.start(node);
     }
 
     /// A node has ended with a reason that says what to do.
@@ -132,15 +143,18 @@ impl World {
         self.start(node);
     }
 
-    /// Starts a node again whose `--join` names no member of the wanted cluster. If no folder is left at all, it founds one.
+    /// Starts a node again that was refused, or whose `--join` names no member of the wanted cluster. If no folder is left
+    /// at all, it founds one.
     fn check_join(&mut self, node: NodeIndex) {
         let lineage = |node: NodeIndex| {
             self.cluster.hosts[usize::from(node.0)].view().map(|view| view.topology.lineage)
         };
         let wanted = self.latest().and_then(lineage);
         let is_first = wanted.is_none() && self.cluster.hosts.iter().all(|host| host.node.is_some());
+        // A member that `recover` has kept refuses joiners by its old topology until it has heard of the new one.
+        let is_refused = self.cluster.node(node).is_some_and(|it| it.control().snapshot().refused.is_some());
         if self.cluster.node(node).is_some()
-            && (is_first || lineage(self.cluster.hosts[usize::from(node.0)].seed) != wanted)
+            && (is_first || is_refused || lineage(self.cluster.hosts[usize::from(node.0)].seed) != wanted)
         {
             self.crash(node, false);
             self.cluster.hosts[usize::from(node.0)].bootstraps = is_first && node.0 == 0;

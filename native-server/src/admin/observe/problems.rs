@@ -18,7 +18,7 @@ pub fn own(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) ->
     let facts = Facts {
         name: shared.settings.name.clone(),
         uncalled_at: shared.uncalled_at(),
-        disk: disk(shared, snapshots, refusals),
+        disk: disk(snapshots, refusals),
         certificate_left_seconds: shared.settings.certificates.seconds_left(),
         uncollected_seconds: most(|counters| counters.uncollected_seconds),
         unconfirmed_seconds: most(|counters| counters.unconfirmed_seconds),
@@ -50,12 +50,11 @@ pub fn standing(snapshots: &[Snapshot]) -> Standing {
     Standing::of_node(snapshots.iter().map(|snapshot| snapshot.counters.standing))
 }
 
-fn disk(shared: &Shared, snapshots: &[Snapshot], refusals: &[EngineError]) -> Disk {
+fn disk(snapshots: &[Snapshot], refusals: &[EngineError]) -> Disk {
     let measured = Disk::of(snapshots.iter().map(|snapshot| snapshot.disk));
     match refusals.iter().find(|error| **error != EngineError::Overloaded) {
         Some(error) if *error != EngineError::NoSpace => Disk::Failed(error.to_string()),
         Some(_) if !matches!(measured, Disk::Full { .. }) => Disk::Full { free_bytes: 0 },
-        None if shared.is_damaged.load(Ordering::Relaxed) => Disk::Damaged,
         _ => measured,
     }
 }

@@ -15,7 +15,6 @@ use kvorum_core::message::Protocols;
 use kvorum_core::ring::{ClusterView, Keyspace, Liveness, Topology};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 
 /// What is asked for.
 #[derive(Debug, Deserialize)]
@@ -124,7 +123,7 @@ async fn describe(admin: &Admin, is_brief: bool) -> Local {
         bytes: Some(0),
         uncollected_seconds: 0,
         topology_format: Topology::FORMAT_LATEST.0,
-        damaged: admin.shared.is_damaged.load(Ordering::Relaxed),
+        damaged: admin.shared.view().is_some_and(|view| view.refill.is_damaged),
         refusing: None,
         problems: own.into_iter().map(|problem| Reported::by(name, problem)).collect(),
         free_bytes: None,

@@ -54,7 +54,6 @@ impl Node {
             tuning: Tuning::new(tunables, 500).into(),
             slow_log: Arc::default(),
             monitors: crate::command::Monitors::new(0).into(),
-            away_max: None,
             memory_bytes: 0,
             step_bytes_max: 0,
             budget: crate::shared::budget::Budget::for_memory(0).into(),
