@@ -276,9 +276,12 @@ impl Db {
     /// What a write needs that may use the reserve. A flush or compaction that found no space does not hold it up.
     fn admit_in_reserve(&mut self, purpose: Purpose, bytes: u64) -> Result<(), Error> {
         let is_stuck = self.poison.is_some() || self.log.shortage().is_some() || self.upkeep.is_unsettled();
+        // A compaction that has met damage never catches up, unless an essential write removes what is damaged.
+        let passes_runs = self.reserve.is_low()
+            || (purpose == Purpose::Essential && matches!(self.failure(), Some(Error::Corruption { .. })));
         let is_behind = self.frozen.len() >= FROZEN_COUNT_MAX
             || self.log.queued_bytes() > self.queued_bytes_max()
-            || (self.has_too_many_runs() && !self.reserve.is_low());
+            || (self.has_too_many_runs() && !passes_runs);
         if is_stuck || is_behind {
             return Err(self.reason_to_refuse());
         }

@@ -16,6 +16,10 @@ pub enum Mark {
     AcksInBunch,
     /// The simulator demands a live feed, after a partition has lacked its majority for long beyond healing.
     FeedDueAfterLongMove,
+    /// A store erases its data, although a damaged table has made its engine refuse writes.
+    StuckStoreEmptied,
+    /// A write replaces a cell in a partition that could not be read into its trees.
+    UncountedCellReplaced,
 }
 
 std::thread_local! {

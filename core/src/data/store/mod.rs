@@ -616,7 +616,11 @@ impl Store {
             self.batch.put(&system_key(SystemKey::Repaired(group)), &repaired.to_bytes(group), false);
         }
         self.batch.put(&system_key(SystemKey::Emptied), &epoch.0.to_le_bytes(), false);
-        self.write(|| Purpose::Removal)?;
+        // An engine that cannot compact its damaged tables ends up taking only essential writes.
+        let is_stuck = matches!(self.db.refusing(), Some(lsm::Error::Corruption { .. }));
+        #[cfg(test)]
+        crate::base::tests::Mark::StuckStoreEmptied.hit_if(is_stuck);
+        self.write(|| if is_stuck { Purpose::Essential } else { Purpose::Removal })?;
         (self.trees, self.rebuild, self.hints, self.large_cells) = Default::default();
         (self.hidden_bytes, self.is_damaged) = (self.db.stored_bytes(), false);
         self.checkpoints.on_removed();

@@ -59,6 +59,9 @@ pub struct Rebuild {
     is_careful: bool,
     /// Partitions with cells that cannot be read.
     unreadable: VecSet<PartitionId>,
+    /// Those of them of which a whole page was skipped. Their trees take no more writes, because the cell that a
+    /// write replaces may never have been counted.
+    skipped: VecSet<PartitionId>,
 }
 
 impl Rebuild {
@@ -93,9 +96,11 @@ impl Rebuild {
     /// Takes a write to a cell that is not in its tree yet; `false` for any other.
     #[inline]
     pub fn takes(&mut self, cell_key: &Bytes, old: Option<Weight>, new: Option<Weight>) -> bool {
+        #[cfg(test)]
+        crate::base::tests::Mark::UncountedCellReplaced.hit_if(old.is_some() && self.is_skipped(cell_key));
         match &self.next {
             Some(next) if cell_key >= next => {}
-            _ => return false,
+            _ => return !self.skipped.is_empty() && self.is_skipped(cell_key),
         }
         if let Some(reading) = &mut self.reading {
             reading.is_stale |= reading.noted.len() >= NOTED_MAX;
@@ -105,9 +110,16 @@ impl Rebuild {
         }
         true
     }
+
+    #[cold]
+    fn is_skipped(&self, cell_key: &Bytes) -> bool {
+        place_in(cell_key).is_some_and(|place| self.skipped.contains(&place.partition))
+    }
+
     /// A partition was removed, with what could not be read of it. A page that is being read may still hold its cells.
     pub fn on_removed(&mut self, partition: PartitionId) {
         self.unreadable.remove(&partition);
+        self.skipped.remove(&partition);
         if let Some(reading) = &mut self.reading {
             reading.is_stale = true;
         }
@@ -147,6 +159,7 @@ impl Store {
             Err(error) => {
                 if let Some(Bound::Cells(partition, _)) = self.rebuild.next.as_deref().map(bound_of) {
                     self.rebuild.unreadable.insert(partition);
+                    self.rebuild.skipped.insert(partition);
                 }
                 damage.push((to.clone(), error));
                 self.rebuild.advance(to);
