@@ -9,6 +9,7 @@
 //! at TIME stop NODE kill|power           it ends; `power` loses or tears what was not synced
 //! at TIME wipe NODE                      power loss, and its disk is gone
 //! at TIME rot NODE                       power loss, and one bit of its log has changed
+//! at TIME damage NODE                    bits change in all its tables, and it runs on
 //! at TIME snapshot NODE                  its disk is copied
 //! at TIME restore NODE                   power loss, and its disk is put back from that copy
 //! at TIME mount NODE NUMBER|empty        power loss, and it gets its copy of that number, counted from 0, or an empty folder.
@@ -242,6 +243,7 @@ impl Action {
             | Action::Bootstrap(node)
             | Action::Pause(node)
             | Action::Resume(node)
+            | Action::Strain(Strain::Damage(node))
             | Action::Remove(node) => [Some(*node), None],
             Action::Cut(from, to) | Action::Join(from, to) => [Some(*from), Some(*to)],
             _ => [None, None],

@@ -13,6 +13,7 @@ use super::moves::MoveChecker;
 use super::paxos::PaxosChecker;
 use super::progress::Progress;
 use super::quorum::Needed;
+use super::refills::RefillChecker;
 use super::told::{Told, judge_false_alarm, may_cause_alarm};
 use crate::base::trace::{Kind, records};
 use crate::base::{Epoch, MemberId, Micros, PartitionId};
@@ -36,6 +37,7 @@ pub(crate) struct Checkers {
     pub held: HeldChecker,
     pub paxos: PaxosChecker,
     gate: GateChecker,
+    refills: RefillChecker,
     pub moves: MoveChecker,
     pub clocks_ahead: ClocksAhead,
     /// Only a script that demands progress has this checker.
@@ -57,6 +59,7 @@ impl Checkers {
             held: HeldChecker::default(),
             paxos: PaxosChecker::default(),
             gate: GateChecker::default(),
+            refills: RefillChecker::default(),
             moves: MoveChecker::default(),
             clocks_ahead: ClocksAhead::default(),
             progress: Progress::of(script),
@@ -142,6 +145,7 @@ impl Checkers {
                 && let Some(partition) = record.payload.first()
             {
                 self.held.on_dropped(at, PartitionId(*partition as u16));
+                self.refills.on_dropped(cluster, findings, at);
             }
         }
 
@@ -162,6 +166,7 @@ impl Checkers {
         let verdict = node.view().and_then(|view| self.gate.on_view(view, &cluster.hosts));
         findings.judge(Check::Gate, cluster.now, verdict);
         self.moves.after_turn(cluster, findings, at);
+        self.refills.after_turn(cluster, findings, at);
         self.turn_count += 1;
         if self.turn_count.is_multiple_of(SELF_CHECK_EVERY) {
             findings.count(Check::Invariants, 1);

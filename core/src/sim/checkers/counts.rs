@@ -47,6 +47,7 @@ checks! {
     Abandoned, C2, "writes that a client gave up on";
     LostWrites, C2, "acknowledged writes, held against the final disks";
     Salvage, C2, "keys that had survived on some disk";
+    Refills, C2, "steps by which a damaged node gave up its data";
     Expiry, C2, "turns of nodes that have removed expired values";
     Zombies, C3, "final keys, searched for deleted values";
     Inventions, C3, "values that were read, traced to their writes";

@@ -28,6 +28,7 @@ mod notified;
 mod paxos;
 mod progress;
 mod quorum;
+mod refills;
 mod salvage;
 pub mod serial;
 mod stale;

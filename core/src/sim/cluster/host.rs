@@ -2,6 +2,7 @@
 //!
 //! A disk call is performed when it ends, not when it begins, so a crash may find it undone, half done or done.
 
+use super::damage::Damage;
 use super::filling::Filling;
 use super::release::Release;
 use super::strains::Strains;
@@ -94,6 +95,8 @@ pub(crate) struct Host {
     pub disks: Vec<MemoryDisk>,
     /// After a bit of a log has changed: the disks as they were, and as they would be if that log ended before it.
     pub undamaged: Option<[Vec<MemoryDisk>; 2]>,
+    /// What the line `damage` has last done to these disks.
+    pub damage: Option<Damage>,
     /// The copies of its data folder, oldest first.
     pub copies: Vec<FolderCopy>,
     /// Its next start is with `--bootstrap`.
@@ -148,6 +151,7 @@ impl Host {
             node: None,
             disks: (0..shards).map(|_| filling.disk()).collect(),
             undamaged: None,
+            damage: None,
             copies: Vec::new(),
             bootstraps: false,
             seed: index,
@@ -386,6 +390,7 @@ impl Host {
             *disk = self.filling.disk();
         }
         self.store = self.random.next_u64() | 1;
+        self.damage = None;
         self.set_mood(self.mood);
     }
 
@@ -424,6 +429,17 @@ impl Host {
         self.undamaged = is_cut.then_some([whole, cut_short]);
         self.disks[index].rot(file, offset, mask);
         true
+    }
+
+    /// Bits of its tables change. A second time would change them back, so that does nothing while they remain.
+    pub fn damage_tables(&mut self, now: Micros) {
+        if !self.has_damaged_tables() {
+            self.damage = Damage::inflict(now, &mut self.disks);
+        }
+    }
+
+    pub fn has_damaged_tables(&self) -> bool {
+        self.damage.as_ref().is_some_and(|damage| damage.remains_on(&self.disks))
     }
 
     pub fn set_mood(&mut self, mood: DiskMood) {

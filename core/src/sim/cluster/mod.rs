@@ -6,6 +6,7 @@ mod host;
 mod network;
 mod queue;
 
+mod damage;
 mod digest;
 mod filling;
 mod recorder;

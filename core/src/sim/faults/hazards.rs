@@ -44,6 +44,8 @@ pub(crate) enum Hazard {
     Stalls,
     /// Nodes that come and go among zones and small disks. `moves.rs` draws these runs.
     Moves,
+    /// Tables that are damaged while their nodes run. `damage.rs` draws these runs.
+    Damage,
 }
 
 impl Hazard {
@@ -123,6 +125,7 @@ impl Hazard {
             Hazard::Folders => super::folders::options(seed),
             Hazard::Joins => super::joins::options(Options { collect_after, ..options }),
             Hazard::Moves => super::moves::options(Options { collect_after, ..options }),
+            Hazard::Damage => super::damage::options(Options { collect_after, ..options }),
             Hazard::Away => {
                 let nodes = if seed.is_multiple_of(8) { 3 } else { 4 + (seed % 3) as u8 };
                 let away_max = Some(Micros::from_millis(200 + seed % 5 * 200));
@@ -164,6 +167,7 @@ impl Hazard {
             Hazard::Clocks => draft.clocks(),
             Hazard::Joins => return super::joins::script(options),
             Hazard::Moves => return super::moves::script(options),
+            Hazard::Damage => return super::damage::script(options),
             Hazard::Away => draft.away(),
             Hazard::OldFolders => draft.old_folders(),
             Hazard::Folders => return super::folders::script(options),
@@ -205,7 +209,7 @@ impl Options {
     }
 
     /// Faults of the network stay; nodes stop only where the hazard says so.
-    fn calmer(self) -> Options {
+    pub(super) fn calmer(self) -> Options {
         let FaultLevels { delay, loss, duplication, reordering, slow_disks, skew, .. } = self.faults;
         let faults =
             FaultLevels { delay, loss, duplication, reordering, slow_disks, skew, ..FaultLevels::NONE };

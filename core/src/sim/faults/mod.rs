@@ -12,6 +12,7 @@ mod size;
 
 mod bug_scenes;
 mod caches;
+mod damage;
 mod folders;
 mod joins;
 mod large;

@@ -128,6 +128,7 @@ impl Profile {
             "nodes that come and go among zones and small disks, and two operators at once",
             Hazard::Moves,
         ),
+        Profile::with("damage", "damaged tables on one owner, or on two", Hazard::Damage),
     ];
 
     const fn of(
@@ -156,6 +157,7 @@ impl Profile {
             Source::Queues => &[Jobs, Deliveries, Watch],
             Source::Hazard(Hazard::Joins) => &[Settled],
             Source::Hazard(Hazard::Moves) => &[Zones, Plans, Room, Moves],
+            Source::Hazard(Hazard::Damage) => &[Refills, LostWrites, Salvage, Order],
             Source::Hazard(Hazard::Clocks) => &[Sessions, Expiry],
             Source::Hazard(Hazard::Away) => &[LostWrites, Order],
             Source::Hazard(Hazard::OldFolders | Hazard::LostDisks) => &[Salvage, Order],

@@ -81,6 +81,8 @@ pub enum Strain {
     Plan(NodeIndex, NodeIndex),
     /// All moves have room, and must have ended. That is not demanded on the placement `ring`, whose shares are uneven.
     Moved,
+    /// Bits change in all tables of a node, which runs on. Healing does not change them back.
+    Damage(NodeIndex),
 }
 
 /// A way of clients that random draws would seldom give.
@@ -145,6 +147,7 @@ impl Strain {
             }
             ("room", [node, bytes]) => Strain::Room(parse_node(node)?, parse_bounded(bytes, u32::MAX)?),
             ("plan", [at, node]) => Strain::Plan(parse_node(at)?, parse_node(node)?),
+            ("damage", [node]) => Strain::Damage(parse_node(node)?),
             ("moved", []) => Strain::Moved,
             ("patient", []) => Strain::Patient,
             ("listen", []) => Strain::Listen,
@@ -195,6 +198,7 @@ impl fmt::Display for Strain {
             Strain::LeadZone(node, Some(zone)) => write!(f, "lead {node} {zone}"),
             Strain::Room(node, bytes) => write!(f, "room {node} {bytes}"),
             Strain::Plan(at, node) => write!(f, "plan {at} {node}"),
+            Strain::Damage(node) => write!(f, "damage {node}"),
             Strain::Moved => f.write_str("moved"),
             Strain::Patient => f.write_str("patient"),
             Strain::Listen => f.write_str("listen"),

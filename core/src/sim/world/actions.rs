@@ -156,6 +156,7 @@ impl World {
             Strain::Room(node, bytes) if let Some(host) = self.cluster.host(node) => {
                 host.strains.has_little_room = leave_room(&mut host.disks, bytes.into());
             }
+            Strain::Damage(node) if let Some(host) = self.cluster.host(node) => host.damage_tables(now),
             Strain::Plan(at, node) => self.read_plan(at, node),
             Strain::Moved => self.checkers.moves.demand_moved(&self.cluster, &mut self.findings),
             Strain::Narrow(rate) => self.cluster.network.rate = rate,

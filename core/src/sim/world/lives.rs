@@ -26,7 +26,10 @@ impl World {
             return;
         }
         let has_lived = host.life > 0;
-        if has_lived && self.checkers.folders.is_none() && !self.audit_restart(node, is_rotten) {
+        // An audit reads all tables. Whether damaged ones stop the start is up to the node.
+        let is_damaged = host.has_damaged_tables();
+        if has_lived && !is_damaged && self.checkers.folders.is_none() && !self.audit_restart(node, is_rotten)
+        {
             return;
         }
         let (birth, seed) = (self.cluster.birth(), self.seed_for(node));
@@ -69,7 +72,7 @@ impl World {
                 self.cluster.tell_links(node, true);
                 self.drive(node);
             }
-            Err(error) => self.on_damaged(node, is_rotten, &error),
+            Err(error) => self.on_damaged(node, is_rotten || is_damaged, &error),
         }
     }
 

@@ -335,8 +335,10 @@ impl World {
             && self.rotten.is_empty()
             && self.cluster.options.sabotage == crate::base::Sabotage::NONE
         {
-            let text = format!("{at} cannot read its own disk: {error}");
-            self.report(Checker::Invariant, text);
+            match &mut self.cluster.hosts[usize::from(at.0)].damage {
+                Some(damage) => _ = damage.found_at.get_or_insert(self.cluster.now),
+                None => self.report(Checker::Invariant, format!("{at} cannot read its own disk: {error}")),
+            }
         }
         let now = self.cluster.now;
         let Some(host) = self.cluster.host(at) else { return };
