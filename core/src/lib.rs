@@ -19,14 +19,14 @@
 //!
 //! The crate is `no_std`. Its feature **`std`** adds `storage::FileStorage` and `storage::FolderLock`, for Unix.
 //!
-//! The modules `value`, `message`, `register`, `control`, `data`, `command` and `node` are internal. They are public only because
-//! Kvorum's own server and WebAssembly module drive them, and any release may change them. The same holds for the rest
+//! The modules `value`, `message`, `register`, `control`, `data`, `backup`, `command` and `node` are internal. They are public only
+//! because Kvorum's own server and WebAssembly module drive them, and any release may change them. The same holds for the rest
 //! of [`sim`].
 //!
 //! # Reading the source
 //!
 //! Layers, bottom up; imports point downward only: `base`, `storage`, `lsm`, `version`, `value`, `ring`, `quorum`,
-//! `message`, `register`, `control` and `data`, `command` and `node`, `sim`.
+//! `message`, `register`, `control` and `data`, `backup`, `command` and `node`, `sim`.
 //!
 //! To read the core for the first time, begin with the head of one centre and follow the files that it names:
 //! `data/shard.rs` for a request, `control/mod.rs` for membership, `lsm/db.rs` for the storage engine,
@@ -46,6 +46,8 @@ pub mod storage;
 pub mod version;
 
 // Internal: the wiring between the core and its own hosts.
+#[doc(hidden)]
+pub mod backup;
 #[doc(hidden)]
 pub mod command;
 #[doc(hidden)]

@@ -30,6 +30,7 @@ const FOLDERS: &[Folder] = &[
     )
     .banned("crate::value crate::data::calls"),
     Folder::new("core/src/sim", "script verdict options cluster checkers workloads world faults run traffic"),
+    Folder::new("core/src/backup", AS_DECLARED),
     Folder::new("core/src/command", AS_DECLARED),
     Folder::new("native-server/src", AS_DECLARED),
     Folder::new("native-server/src/host", AS_DECLARED),

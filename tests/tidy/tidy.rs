@@ -48,6 +48,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("register", 4),
     ("control", 5),
     ("data", 5),
+    ("backup", 6),
     ("command", 6),
     ("node", 6),
     ("sim", 7),

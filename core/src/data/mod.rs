@@ -66,7 +66,6 @@ pub use client::{
 };
 pub use gc::Unconfirmed;
 pub use inspect::Inspected;
-#[cfg(feature = "std")]
 pub use inspect::backup::{BackupCopies, BackupKey, BackupRange, BackupSource, JournalRead};
 pub use inspect::picture::{
     Copies, HintCount, LogPicture, MemtablePicture, Neighbour, ReadStep, ShardPicture, TablePicture, readable,

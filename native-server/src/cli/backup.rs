@@ -1,25 +1,27 @@
 //! `kvorum backup`, to a folder or to stdout, and `kvorum backup verify`.
+//!
+//! The core's [`Collector`] decides whom to ask, what the backup holds, and when it is complete. This file performs its
+//! outputs: `questions` carries them over HTTP, `runs` keeps records in temporary files, and `meter` shows the progress.
 
-mod collect;
-mod journal;
 mod meter;
-mod overlay;
+mod questions;
+mod runs;
 mod spool;
 
 use super::client::Client;
 use super::exit::{DONE, PARTLY, complain, say};
 use super::options::AdminOptions;
-use crate::api::backup::wire::{self, Cursor, Page, PageQuery, Survey};
-use crate::api::backup::{Backup, Entry, Manifest, Streaming, Unfinished, local_folder};
-use crate::api::percent::percent_encode;
+use crate::api::backup::{Backup, Manifest, Streaming, Unfinished, local_folder};
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Subcommand};
-use collect::{Collector, Members};
-use kvorum_core::base::PartitionId;
+use kvorum_core::backup::{Collector, Entry, Failure, Header, Input, JOURNAL_MEMORY_BYTES, Output, Summary};
+use kvorum_core::base::Micros;
 use meter::Meter;
+use runs::Runs;
 use rustix::fs::FileType;
-use std::io::IsTerminal;
+use std::io::{IsTerminal, StdoutLock};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 /// Flags of `kvorum backup`.
 #[derive(Debug, Args)]
@@ -110,75 +112,79 @@ fn report(client: &Client, manifest: &Manifest) {
     }
 }
 
+/// Drives a collector to its end.
 fn back_up(place: &Path, client: &Client) -> Result<Manifest, String> {
-    let mut collector = Collector::begin(client)?;
-    let mut manifest = Manifest::new(collector.topology(), collector.began_ms);
-    manifest.set_extension(&collector.extension());
-    if place == Path::new(STDOUT) {
-        let mut stream = Streaming::begin(std::io::stdout().lock(), manifest)?;
-        collect(&mut collector, &std::env::temp_dir(), &mut |entry| stream.push(entry))?;
-        stream.manifest.without = collector.without;
-        stream.manifest.at_risk = collector.at_risk;
-        return stream.finish();
+    const BEGUN: &str = "a backup begins before it has entries or is complete";
+    let started = Instant::now();
+    let now = || Micros(started.elapsed().as_micros() as u64);
+    let temporary = if place == Path::new(STDOUT) { std::env::temp_dir() } else { place.to_owned() };
+    let mut collector = Collector::new(now(), JOURNAL_MEMORY_BYTES);
+    let (mut writer, mut runs, mut meter) = (None, Runs::new(&temporary), Meter::new());
+    loop {
+        match collector.poll() {
+            Some(Output::Ask(questions)) => {
+                let answers = questions::ask_all(client, &questions);
+                collector.handle(now(), Input::Answers(answers));
+            }
+            Some(Output::WriteRun(run, records)) => runs.write(run, records)?,
+            Some(Output::ReadRun(run)) => collector.handle(now(), Input::Records(runs.read(run)?)),
+            Some(Output::DropRuns) => runs.clear(),
+            Some(Output::Begin(header)) => writer = Some(Writer::begin(place, &header)?),
+            Some(Output::Entry(entry)) => {
+                meter.on_written(entry.key.len() + entry.stored.len());
+                writer.as_mut().expect(BEGUN).push(&entry)?;
+            }
+            Some(Output::End(end)) => {
+                let summary = end.map_err(Failure::into_message)?;
+                return writer.expect(BEGUN).finish(summary);
+            }
+            None => {
+                let wake_at = collector.wake_at().expect("all of its questions are answered");
+                std::thread::sleep(Duration::from_micros(wake_at.since(now()).0));
+                collector.handle(now(), Input::Wake);
+            }
+        }
+        meter.show(collector.snapshot());
     }
-    let mut folder = Unfinished::create(place, manifest)?;
-    collect(&mut collector, place, &mut |entry| folder.push(entry))?;
-    folder.manifest.without = collector.without;
-    folder.manifest.at_risk = collector.at_risk;
-    folder.finish()
 }
 
-/// Passes on all entries. Temporary files go into `folder`.
-fn collect(
-    collector: &mut Collector<'_, Client>,
-    folder: &Path,
-    push: &mut dyn FnMut(&Entry) -> Result<(), String>,
-) -> Result<(), String> {
-    let count = collector.topology().partition_count();
-    let mut meter = Meter::new(count);
-    let mut push = |entry: &Entry, meter: &mut Meter| {
-        meter.on_written(entry.key.len() + entry.stored.len());
-        push(entry)
-    };
-    for partition in (0..count).map(PartitionId) {
-        meter.on_partition(partition);
-        let mut from = Cursor::default();
-        while from < Cursor::END {
-            let (entries, next) = collector.read(partition, from)?;
-            entries.iter().try_for_each(|entry| push(entry, &mut meter))?;
-            from = next;
+/// A backup that is being written.
+enum Writer {
+    Stream(Streaming<StdoutLock<'static>>),
+    Folder(Unfinished),
+}
+
+impl Writer {
+    fn begin(place: &Path, header: &Header) -> Result<Writer, String> {
+        let mut manifest = Manifest::new(&header.topology, header.began_ms);
+        manifest.set_extension(&header.extension);
+        match place == Path::new(STDOUT) {
+            true => Streaming::begin(std::io::stdout().lock(), manifest).map(Writer::Stream),
+            false => Unfinished::create(place, manifest).map(Writer::Folder),
         }
-        collector.read_journals(partition, folder, &mut meter, &mut push)?;
     }
-    Ok(())
+
+    fn push(&mut self, entry: &Entry) -> Result<(), String> {
+        match self {
+            Writer::Stream(stream) => stream.push(entry),
+            Writer::Folder(folder) => folder.push(entry),
+        }
+    }
+
+    fn finish(mut self, summary: Summary) -> Result<Manifest, String> {
+        let (Writer::Stream(Streaming { manifest, .. }) | Writer::Folder(Unfinished { manifest, .. })) =
+            &mut self;
+        manifest.without = summary.without.into_iter().collect();
+        manifest.at_risk = summary.at_risk.iter().map(|partition| partition.0).collect();
+        match self {
+            Writer::Stream(stream) => stream.finish(),
+            Writer::Folder(folder) => folder.finish(),
+        }
+    }
 }
 
 fn verify(place: &Path) -> Result<String, String> {
     let manifest = Backup::open(place)?.check()?;
     let name = if place == Path::new(STDOUT) { "on stdin".into() } else { format!("in {}", place.display()) };
     Ok(format!("The backup {name} is intact.\n{manifest}"))
-}
-
-fn ask<T: wire::Body>(client: &Client, path: &str) -> Result<T, String> {
-    match client.get(path)? {
-        answer if answer.status == 404 => Err("the node's version cannot make backups: upgrade it".into()),
-        answer => wire::decode(&answer.done()?.into()),
-    }
-}
-
-impl Members for Client {
-    fn survey(&self, name: Option<&str>) -> Result<Survey, String> {
-        let query = name.map(|name| format!("?member={}", percent_encode(name.as_bytes())));
-        ask(self, &format!("/backup/survey{}", query.unwrap_or_default()))
-    }
-    fn page(&self, name: &str, query: PageQuery) -> Result<Page, String> {
-        ask(self, &format!("{}&member={}", query.path(), percent_encode(name.as_bytes())))
-    }
-    fn journal_page(
-        &self,
-        name: &str,
-        query: &wire::JournalQuery,
-    ) -> Result<Option<kvorum_core::message::JournalPage>, String> {
-        ask(self, &format!("{}&member={}", query.path(), percent_encode(name.as_bytes())))
-    }
 }

@@ -13,8 +13,6 @@ use crate::version::{Cell, Collected, Hlc};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
-/// Most records of one scan. The shard's thread copies up to this many from its memtable.
-const SCAN_COUNT_MAX: u32 = 2_048;
 /// A scan ends with the record that reaches this size.
 const SCAN_BYTES_MAX: u32 = 1 << 20;
 
@@ -49,11 +47,7 @@ impl BackupKey {
 
 /// The read of a journal's page.
 #[derive(Debug, Clone)]
-pub struct JournalRead {
-    /// For any thread to run.
-    pub scan: Scan,
-    read: PageRead,
-}
+pub struct JournalRead(PageRead);
 
 /// A shard, as a backup reads from it.
 #[derive(Debug)]
@@ -88,13 +82,13 @@ impl BackupSource<'_> {
         counts.map(|(target, partition, _)| BackupRange { partition, hints_for: Some(target) }).collect()
     }
     /// A read of `range` that starts at `from`, for any thread to run, and the time through which the partition is repaired.
-    pub fn scan(&mut self, range: BackupRange, from: &BackupKey) -> (Scan, Hlc) {
+    pub fn scan(&mut self, range: BackupRange, from: &BackupKey, count_max: u32) -> (Scan, Hlc) {
         let mut first = cell_key(range.partition, from.keyspace, from.hash, &from.key);
         let (_, mut end) = partition_range(range.partition);
         if let Some(target) = range.hints_for {
             (first, end) = (hint_key(target, &first), hint_key(target, &end));
         }
-        let scan = self.0.store.scan(first, end, SCAN_COUNT_MAX, SCAN_BYTES_MAX);
+        let scan = self.0.store.scan(first, end, count_max, SCAN_BYTES_MAX);
         (scan, self.0.store.repaired().through(range.partition))
     }
     /// How far the journals of a partition go, if they have any steps.
@@ -118,16 +112,17 @@ impl BackupSource<'_> {
         id: JournalId,
         from: StepId,
         cursor: Option<&[u8]>,
-    ) -> Result<JournalRead, Option<Box<Page>>> {
+        count_max: u32,
+    ) -> Result<(Scan, JournalRead), Option<Box<Page>>> {
         let cx = &mut *self.0;
         let is_first = from == StepId::default() && cursor.is_some();
         cx.store.pin_steps(id, if is_first { cx.store.journal(id).applied() } else { from }.index);
-        let (read, range) = cx.store.begin_page(id, from, cursor, (SCAN_COUNT_MAX, SCAN_BYTES_MAX))?;
-        Ok(JournalRead { scan: cx.store.scan(range.from, range.to, range.limit, range.bytes_max), read })
+        let (read, range) = cx.store.begin_page(id, from, cursor, (count_max, SCAN_BYTES_MAX))?;
+        Ok((cx.store.scan(range.from, range.to, range.limit, range.bytes_max), JournalRead(read)))
     }
     /// The page of what that has read; `None` if the journal was replaced meanwhile.
     pub fn end_page(&mut self, read: JournalRead, page: ScanPage) -> Option<Page> {
-        self.0.store.end_page(read.read, page)
+        self.0.store.end_page(read.0, page)
     }
 }
 

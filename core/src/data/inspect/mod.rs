@@ -3,7 +3,6 @@
 //! Here are the gauges and the snapshot for status pages. `picture` is for the page, `explain` for `KV.EXPLAIN`, `check` for
 //! `kvorum check`, and `backup` reads and merges stored copies.
 
-#[cfg(feature = "std")]
 pub mod backup;
 mod check;
 mod explain;

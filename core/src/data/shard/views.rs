@@ -5,7 +5,6 @@ use crate::base::{KeyspaceId, PartitionId};
 use crate::data::catch_up::Standing;
 use crate::data::context::IN_FLIGHT_MAX;
 use crate::data::inspect;
-#[cfg(feature = "std")]
 use crate::data::inspect::backup::BackupSource;
 use crate::data::inspect::picture::{self, Copies, HintCount, ShardPicture};
 use crate::data::io::{Counters, DiskReport, Snapshot};
@@ -145,7 +144,6 @@ impl Shard {
         picture::hint_counts(&self.cx)
     }
     /// What a backup reads from; `None` before the node is a member, and while its data is void.
-    #[cfg(feature = "std")]
     pub fn backup(&mut self) -> Option<BackupSource<'_>> {
         BackupSource::of(&mut self.cx)
     }

@@ -25,7 +25,6 @@ impl Pin {
     }
 
     /// A backup has asked for the steps above `index`.
-    #[cfg(any(feature = "std", test))]
     pub fn renew(&mut self, index: u64) {
         self.needed = self.needed.min(index);
         self.asked = Some(self.asked.map_or(index, |asked| asked.min(index)));

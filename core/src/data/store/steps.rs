@@ -276,7 +276,6 @@ impl Store {
     }
 
     /// Keeps the steps above `index` for a backup.
-    #[cfg(feature = "std")]
     pub fn pin_steps(&mut self, id: JournalId, index: u64) {
         if self.journals.all.get(id).is_none() {
             return;

@@ -1,20 +1,18 @@
-//! `/backup/survey`, `/backup/page` and `/backup/journal`: what `kvorum backup` reads from a member. With `member=NAME` this node relays the
-//! request, so the command needs to reach only one admin port. A node keeps only some steps for a backup.
+//! `/backup/survey`, `/backup/page` and `/backup/journal`: the queries of `kvorum backup`. The core's [`Responder`] makes
+//! the answers, and this file runs its tasks. With `member=NAME` this node relays the request, so the command needs to
+//! reach only one admin port.
 
 use crate::admin::state::Admin;
-use crate::api::backup::wire::{self, Cursor, JournalQuery, Page, PageQuery, Survey};
+use crate::api::backup::wire::{JournalParameters, path_of};
 use crate::host::disk::Disk;
 use crate::reactor::{ShardMail, ShardTables};
 use crate::shared::access::{Login, Users};
 use axum::Extension;
-use axum::extract::{Query, State};
+use axum::extract::{Query as Parameters, State};
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, MemberId, PartitionId, Reader, ShardIndex, from_hex};
-use kvorum_core::control::Loss;
-use kvorum_core::data::{BackupKey, BackupRange, BackupSource, JournalId, Refusal, Shard};
-use kvorum_core::lsm::{BlockCache, Error as EngineError};
-use kvorum_core::message::{JournalPage, StepId};
-use kvorum_core::ring::{ClusterView, Folder};
+use kvorum_core::backup::{Answer, PAGE_RECORD_COUNT, PageQuery, Query, Responder, ResponderConfig, Task};
+use kvorum_core::data::Shard;
+use kvorum_core::lsm::BlockCache;
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,205 +40,88 @@ pub struct Asked {
 pub async fn survey(
     State(admin): State<Admin>,
     Extension(login): Extension<Login>,
-    Query(asked): Query<Asked>,
+    Parameters(asked): Parameters<Asked>,
 ) -> Bytes {
-    let answer = answer(&admin, asked, "/backup/survey", SURVEY_TIME_MAX, own_survey(&admin)).await;
+    let answer = answer(&admin, asked, Query::Survey, SURVEY_TIME_MAX).await;
     if login.user.is_admin() {
         return answer;
     }
     // The members' secret has all rights. Another member has answered this node, so it is taken out here.
-    let survey = wire::decode::<Survey>(&answer).and_then(|mut survey| {
-        survey.topology.users = Users::without_secret(&survey.topology.users)?;
-        Ok(survey)
+    let answer = Answer::decode(&Query::Survey, &answer).and_then(|mut answer| {
+        if let Answer::Survey(survey) = &mut answer {
+            survey.topology.users = Users::without_secret(&survey.topology.users)?;
+        }
+        Ok(answer)
     });
-    wire::encode(survey).into()
+    Answer::encode(&answer).into()
 }
 
 /// `GET /backup/page`.
 pub async fn page(
     State(admin): State<Admin>,
-    Query(asked): Query<Asked>,
-    Query(query): Query<PageQuery>,
+    Parameters(asked): Parameters<Asked>,
+    Parameters(query): Parameters<PageQuery>,
 ) -> Bytes {
-    answer(&admin, asked, &query.path(), PAGE_TIME_MAX, own_page(&admin, query)).await
+    answer(&admin, asked, Query::Page(query), PAGE_TIME_MAX).await
 }
 
 /// `GET /backup/journal`.
 pub async fn journal(
     State(admin): State<Admin>,
-    Query(asked): Query<Asked>,
-    Query(query): Query<JournalQuery>,
+    Parameters(asked): Parameters<Asked>,
+    Parameters(parameters): Parameters<JournalParameters>,
 ) -> Bytes {
-    // They go into the path that is relayed.
-    let (Some(from), Some(cursor)) =
-        (from_hex(query.from.as_bytes()), from_hex(query.cursor.as_deref().unwrap_or_default().as_bytes()))
-    else {
-        return wire::encode::<Page>(Err("the cursor is not valid".into())).into();
-    };
-    let cursor = query.cursor.is_some().then_some(cursor);
-    answer(&admin, asked, &query.path(), PAGE_TIME_MAX, own_journal_page(&admin, &query, from, cursor)).await
+    match parameters.decode() {
+        Some(query) => answer(&admin, asked, Query::Journal(query), PAGE_TIME_MAX).await,
+        None => Answer::encode(&Err("the cursor is not valid".into())).into(),
+    }
 }
 
-async fn answer<T: wire::Body>(
-    admin: &Admin,
-    asked: Asked,
-    path: &str,
-    time_max: Duration,
-    own: impl Future<Output = Result<T, String>>,
-) -> Bytes {
+/// Answers a query, or relays it to the member that it is for.
+async fn answer(admin: &Admin, asked: Asked, query: Query, time_max: Duration) -> Bytes {
     let me = &admin.shared.settings.name;
     let Some(name) = asked.member.filter(|name| name != me) else {
-        let own = timeout(time_max, own).await;
-        return wire::encode(own.unwrap_or_else(|_| Err("the node took too long".into()))).into();
+        let own = timeout(time_max, respond(admin, query)).await;
+        return Answer::encode(&own.unwrap_or_else(|_| Err("the node took too long".into()))).into();
     };
-    let answer = timeout(time_max, admin.ask_named(&name, path)).await;
+    let answer = timeout(time_max, admin.ask_named(&name, &path_of(&query))).await;
     let answer = answer.unwrap_or_else(|_| Err(format!("its admin port does not answer {me} in time")));
-    answer.unwrap_or_else(|why| wire::encode::<T>(Err(why)).into())
+    answer.unwrap_or_else(|why| Answer::encode(&Err(why)).into())
 }
 
-/// Runs `look` on the thread that drives a shard.
-async fn at_shard<T: Send + 'static>(
-    admin: &Admin,
-    index: usize,
-    look: impl FnOnce(&mut BackupSource<'_>, &Disk) -> Result<T, Refusal> + Send + 'static,
-) -> Result<(Arc<ClusterView>, T), String> {
-    let (sender, receiver) = oneshot::channel();
-    let look = move |shard: &mut Shard, disk: &Disk, _: &Arc<ShardTables>| {
-        let _ = sender.send(shard.backup().map(|mut source| (source.view(), look(&mut source, disk))));
-    };
-    admin.shared.tell_shard(index, ShardMail::Look(Box::new(look)));
-    let (view, found) =
-        receiver.await.map_err(|_| STOPPING)?.ok_or("the node has not joined its cluster yet")?;
-    if view.folder == Folder::Unchecked {
-        return Err("it is still checking its data folder".into());
-    }
-    Ok((view, found.map_err(|refusal| refusal.to_string())?))
-}
-
-/// The members that have lost their data, if that loss waits for an operator.
-fn lost_members(view: &ClusterView) -> Vec<MemberId> {
-    if !Loss::of(view).is_open {
-        return Vec::new();
-    }
-    let refilling = view.topology.members.iter().filter(|member| member.refilling);
-    refilling.map(|member| member.id).chain(view.put_back.iter().copied()).collect()
-}
-
-async fn own_survey(admin: &Admin) -> Result<Survey, String> {
-    let (now_ms, mut hinted, mut views) = (admin.now_ms(), Vec::new(), Vec::new());
-    for index in 0..admin.shared.shards().len() {
-        let (view, (ranges, at_risk)) =
-            at_shard(admin, index, |shard, _| Ok((shard.hinted_ranges(), shard.at_risk()?))).await?;
-        hinted.extend(ranges);
-        views.push((view, at_risk));
-    }
-    let (newest, at_risk) = views.into_iter().max_by_key(|(view, _)| view.topology.epoch).ok_or(STOPPING)?;
-    Ok(Survey {
+/// Runs the tasks of a responder: visits on the thread that drives the shard, and scans on a thread that may block.
+async fn respond(admin: &Admin, query: Query) -> Result<Answer, String> {
+    let _reader = if matches!(query, Query::Survey) { None } else { Some(READERS.acquire().await) };
+    let config = ResponderConfig {
         store: admin.shared.settings.store(),
-        now_ms,
-        hinted,
-        topology: (*newest.topology).clone(),
-        single: newest.extension.single,
-        settings: newest.extension.settings.clone(),
-        at_risk,
-        lost: lost_members(&newest),
-    })
-}
-
-/// The index of the shard that has a partition, if this node's data folder is the one that the asker means.
-fn shard_for(admin: &Admin, store: u64, partition: PartitionId) -> Result<usize, String> {
-    let settings = &admin.shared.settings;
-    if store != settings.store() {
-        return Err("a node with another data folder answers at its admin address".into());
-    }
-    Ok(usize::from(ShardIndex::of(partition, settings.shard_count).0))
-}
-
-async fn own_page(admin: &Admin, query: PageQuery) -> Result<Page, String> {
-    let index = shard_for(admin, query.store, PartitionId(query.partition))?;
-    if query.from >= Cursor::END {
-        return Err("the cursor is not valid".into());
-    }
-    let range =
-        BackupRange { partition: PartitionId(query.partition), hints_for: query.hints_for.map(MemberId) };
-    let key_of = |engine_key| BackupKey::decode(&engine_key).ok_or("a stored key is damaged");
-    let _reader = READERS.acquire().await;
-    let (mut from, mut copies) = (query.from.first_key(), Vec::new());
-    // One scan is enough, unless it ends among the keys of the first hash.
+        shard_count: admin.shared.settings.shard_count,
+        now_ms: admin.now_ms(),
+        page_record_count: PAGE_RECORD_COUNT,
+    };
+    let (mut responder, mut task) = Responder::new(config, query);
+    let mut disk: Option<Disk> = None;
     loop {
-        let first = from.clone();
-        let begin = move |shard: &mut BackupSource<'_>, disk: &Disk| {
-            shard.is_at_risk(range.partition)?;
-            Ok((shard.scan(range, &first), shard.heads(range.partition), disk.clone()))
-        };
-        let (view, ((scan, through), heads, mut disk)) = at_shard(admin, index, begin).await?;
-        let since = view.partition(range.partition).ok_or("there is no such partition")?.since;
-        if view.topology.member(view.me).is_none_or(|me| me.refilling) {
-            return Err("it is being refilled, or has left".into());
-        }
-        if !query.journals && !heads.is_empty() {
-            return Err(
-                "this command is too old to read strong keys: use the `kvorum` of the cluster's version"
-                    .into(),
-            );
-        }
-        disk.set_open_max(OPEN_FILES_MAX);
-        let read = tokio::task::spawn_blocking(move || scan.run(&disk, &mut BlockCache::new(0)));
-        let scanned = match read.await.map_err(|_| STOPPING)? {
-            Err(EngineError::Superseded) => continue, // A compaction has removed a table meanwhile.
-            read => read.map_err(|error| error.to_string())?,
-        };
-        for (engine_key, stored) in scanned.entries {
-            // An empty hint is a note: its value is among the node's own copies.
-            if range.hints_for.is_none() || !stored.is_empty() {
-                copies.push((key_of(engine_key)?, stored));
+        match task {
+            Task::Visit(index, delay) => {
+                if delay.0 > 0 {
+                    tokio::time::sleep(Duration::from_micros(delay.0)).await;
+                }
+                let (sender, receiver) = oneshot::channel();
+                let visit = move |shard: &mut Shard, disk: &Disk, _: &Arc<ShardTables>| {
+                    let task = responder.on_shard(shard);
+                    let disk = matches!(task, Task::Scan(_)).then(|| disk.clone());
+                    let _ = sender.send((responder, task, disk));
+                };
+                admin.shared.tell_shard(usize::from(index.0), ShardMail::Look(Box::new(visit)));
+                (responder, task, disk) = receiver.await.map_err(|_| STOPPING)?;
             }
-        }
-        match scanned.next.map(key_of).transpose()? {
-            Some(next) if Cursor::of(&next) == query.from => from = next,
-            next => {
-                let next = next.as_ref().map_or(Cursor::END, Cursor::of);
-                copies.retain(|(key, _)| Cursor::of(key) < next);
-                return Ok(Page { since, through, next, copies, heads });
+            Task::Scan(scan) => {
+                let mut disk = disk.take().expect("a scan comes from a visit");
+                disk.set_open_max(OPEN_FILES_MAX);
+                let scanned = tokio::task::spawn_blocking(move || scan.run(&disk, &mut BlockCache::new(0)));
+                task = responder.on_scan(scanned.await.map_err(|_| STOPPING)?);
             }
-        }
-    }
-}
-
-async fn own_journal_page(
-    admin: &Admin,
-    query: &JournalQuery,
-    from: Vec<u8>,
-    cursor: Option<Vec<u8>>,
-) -> Result<Option<JournalPage>, String> {
-    let index = shard_for(admin, query.store, PartitionId(query.partition))?;
-    let from = StepId::decode(&mut Reader::new(&from)).map_err(|_| "the cursor is not valid")?;
-    let id = JournalId { partition: PartitionId(query.partition), keyspace: KeyspaceId(query.keyspace) };
-    let _reader = READERS.acquire().await;
-    loop {
-        let cursor = cursor.clone();
-        let begin = move |shard: &mut BackupSource<'_>, disk: &Disk| {
-            shard.is_at_risk(id.partition)?;
-            Ok((!shard.is_applying(id))
-                .then(|| (shard.begin_page(id, from, cursor.as_deref()), disk.clone())))
-        };
-        let Some((read, mut disk)) = at_shard(admin, index, begin).await?.1 else {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-            continue;
-        };
-        let read = match read {
-            Ok(read) => read,
-            Err(page) => return Ok(page.map(|page| *page)),
-        };
-        disk.set_open_max(OPEN_FILES_MAX);
-        let scanned =
-            tokio::task::spawn_blocking(move || (read.scan.run(&disk, &mut BlockCache::new(0)), read));
-        match scanned.await.map_err(|_| STOPPING)? {
-            (Err(EngineError::Superseded), _) => {} // A compaction has removed a table meanwhile.
-            (page, read) => {
-                let page = page.map_err(|error| error.to_string())?;
-                return Ok(at_shard(admin, index, |shard, _| Ok(shard.end_page(read, page))).await?.1);
-            }
+            Task::Answer(answer) => return answer,
         }
     }
 }

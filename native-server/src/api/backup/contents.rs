@@ -1,9 +1,9 @@
 //! Turns the entries of a backup into what clients see: values, and collections as the parts that `/bulk` takes.
 
-use super::keys::Entry;
 use crate::api::collection::{Found, Part, found_in, page_op};
 use crate::api::entry;
 use bytes::Bytes;
+use kvorum_core::backup::Entry;
 use kvorum_core::base::{KeyspaceId, Reader, from_hex};
 use kvorum_core::data::{BackedUp, Reply, read_cell};
 use kvorum_core::value::{

@@ -1,9 +1,10 @@
 //! The folder of a backup. `manifest.part` is created first and renamed to `manifest.json` last, after everything is
 //! synced. So a folder holds either a complete backup or one that is marked as unfinished, even after a power cut.
 
-use super::keys::{Entry, KeysWriter};
+use super::keys::KeysWriter;
 use super::manifest::{MANIFEST_BYTES_MAX, Manifest};
 use super::paced::PacedFile;
+use kvorum_core::backup::Entry;
 use kvorum_core::ring::Topology;
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};

@@ -10,8 +10,8 @@
 //! from another backup is noticed.
 
 use bytes::Bytes;
+use kvorum_core::backup::Entry;
 use kvorum_core::base::{DecodeError, KeyspaceId, Reader, Writer, checksum_seeded};
-use kvorum_core::data::BackedUp;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read, Write};
 
@@ -21,28 +21,6 @@ const BLOCK_BYTES: usize = 256 << 10;
 const BLOCK_BYTES_MAX: usize = 128 << 20;
 const HEAD_BYTES: usize = 12;
 const CUT_OFF: &str = "it is cut off";
-
-/// One key in a backup, or some elements of large collections: see [`BackedUp`].
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
-    /// Its keyspace.
-    pub keyspace: KeyspaceId,
-    /// Any bytes.
-    pub key: Bytes,
-    /// Its values, versions and expiry times, as a node stores them.
-    pub stored: Bytes,
-}
-
-impl Entry {
-    /// What it is.
-    pub fn content(&self) -> BackedUp {
-        BackedUp::of(&self.key, &self.stored)
-    }
-    /// 1, or 0 for elements.
-    pub fn key_count(&self) -> u64 {
-        u64::from(!matches!(self.content(), BackedUp::Elements(_)))
-    }
-}
 
 /// The length and the last checksum of a file of keys.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,8 +7,9 @@
 //! Readers ignore fields that they do not know, so a new field needs only `#[serde(default)]`. Increase the format if a
 //! restore that ignores the field would do harm. The topology has a format of its own.
 
-use super::keys::{Entry, Seal};
+use super::keys::Seal;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use kvorum_core::backup::Entry;
 use kvorum_core::base::{KeyspaceId, Reader, checksum};
 use kvorum_core::data::BackedUp;
 use kvorum_core::ring::{CacheLimits, Extension, Placement, Settings, TOKEN_COUNT_MAX, Topology};

@@ -1,10 +1,11 @@
 //! Reads a backup from a folder, a file or a pipe, and checks all of it.
 
 use super::folder::{KEYS, MANIFEST, io_failure, read_manifest};
-use super::keys::{Entry, Seal, read_block};
+use super::keys::{Seal, read_block};
 use super::manifest::Manifest;
 use super::stream::{END_OF_BLOCKS, cannot_read, read_head, read_tail};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use kvorum_core::backup::Entry;
 use kvorum_core::base::PartitionId;
 use kvorum_core::data::{BackedUp, BackupCheck};
 use kvorum_core::ring::{Extension, Topology};

@@ -6,8 +6,9 @@
 //!
 //! The first manifest has the topology and no counts. The second is that of a folder. A stream without it was cut off.
 
-use super::keys::{Entry, KeysWriter};
+use super::keys::KeysWriter;
 use super::manifest::{MANIFEST_BYTES_MAX, Manifest};
+use kvorum_core::backup::Entry;
 use kvorum_core::ring::Topology;
 use std::io::{self, Read, Write};
 

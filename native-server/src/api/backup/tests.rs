@@ -1,10 +1,9 @@
 //! A backup reads back what was written, and any damage to its files is noticed.
 
-use super::wire::{self, Cursor, Page, Survey};
 use super::*;
 use bytes::Bytes;
-use kvorum_core::base::{DecodeError, Epoch, KeyspaceId, MemberId, Reader, checksum};
-use kvorum_core::data::{BackupKey, JournalBackup};
+use kvorum_core::base::{DecodeError, Epoch, KeyspaceId, MemberId, checksum};
+use kvorum_core::data::JournalBackup;
 use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology, partition_of_key};
 use kvorum_core::value::{Call, Draft, NoRecords, Time, Totals};
 use kvorum_core::version::{Actor, Body, Cell, Dot, Hlc, Sibling, Stamp};
@@ -12,7 +11,7 @@ use std::fs;
 use std::path::Path;
 
 /// Five members, named by their numbers. The first three own everything.
-pub fn topology() -> Topology {
+fn topology() -> Topology {
     let state =
         PartitionState { owners: (0..3).map(MemberId).collect(), since: Epoch(1), ..Default::default() };
     let available = Keyspace { id: KeyspaceId(0), mode: Mode::Available, ..Keyspace::strong(3) };
@@ -29,7 +28,7 @@ pub fn topology() -> Topology {
 }
 
 /// A write at that time; a deletion if there is no value.
-pub fn cell(time: u64, value: Option<&str>) -> Bytes {
+fn cell(time: u64, value: Option<&str>) -> Bytes {
     let body = value.map_or(Body::Tombstone, |value| Body::Value(value.to_owned().into()));
     let stamp = Stamp { hlc: Hlc(time), member: MemberId(0) };
     Cell::first(Sibling { dot: Dot { actor: Actor(1), counter: time }, stamp, body, expiry: None }).to_bytes()
@@ -125,21 +124,6 @@ fn a_backup_that_fails_removes_its_own_files_and_no_others() {
     assert_eq!(fs::read(folder.path().join("keys")).unwrap(), b"mine");
 }
 
-#[test]
-fn a_page_that_was_cut_off_is_not_taken_for_a_shorter_one() {
-    let copies = vec![(BackupKey::default(), cell(1, Some("milk"))); 2];
-    let page = Page {
-        since: Epoch(1),
-        through: Hlc(2),
-        next: Cursor::END,
-        copies: copies.clone(),
-        heads: Vec::new(),
-    };
-    let bytes = Bytes::from(wire::encode(Ok(page)));
-    assert_eq!(wire::decode::<Page>(&bytes).unwrap().copies, copies);
-    assert!((0..bytes.len()).all(|length| wire::decode::<Page>(&bytes.slice(..length)).is_err()));
-}
-
 /// The records of two large lists, of which one ends at 500.
 fn list_records() -> Vec<(Bytes, Bytes)> {
     let mut none = NoRecords;
@@ -187,12 +171,4 @@ fn missing_elements_are_noticed_when_a_backup_is_made_and_when_it_is_read() {
     }
     records.remove(10);
     assert!(entries_of(&records, 0).is_err());
-}
-
-proptest::proptest! {
-    #[test]
-    fn no_answer_makes_the_command_panic(bytes: Vec<u8>) {
-        let _ = <Page as wire::Body>::decode(&mut Reader::new(&bytes));
-        let _ = <Survey as wire::Body>::decode(&mut Reader::new(&bytes));
-    }
 }
