@@ -332,6 +332,10 @@ impl Node {
     pub fn shards(&self) -> &[Shard] {
         &self.shards
     }
+    /// Its shards, for the responder of a backup. The node may have outputs afterwards.
+    pub fn shards_mut(&mut self) -> &mut [Shard] {
+        &mut self.shards
+    }
     /// Takes the events of all machines since the last call, control first.
     pub fn take_trace(&mut self, words: &mut Vec<u32>) {
         self.control.take_trace_into(words);

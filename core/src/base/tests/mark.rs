@@ -20,6 +20,14 @@ pub enum Mark {
     StuckStoreEmptied,
     /// A write replaces a cell in a partition that could not be read into its trees.
     UncountedCellReplaced,
+    /// A simulated backup is complete, although a member could not be read.
+    BackupWithoutMember,
+    /// A simulated backup is complete, and owners have changed since it began.
+    BackupDuringMove,
+    /// A simulated backup merges the pages of a journal with steps that were decided while those were read.
+    BackupMergesSteps,
+    /// The backup that the simulator demands of a settled cluster is complete.
+    BackupOfSettledCluster,
 }
 
 std::thread_local! {
@@ -33,8 +41,13 @@ impl Mark {
 
     /// Runs the work, and returns whether it has met this situation.
     pub fn is_hit_by(self, work: impl FnOnce()) -> bool {
+        Mark::hits_of(work).contains(&self)
+    }
+
+    /// Runs the work, and returns the situations that it has met.
+    pub fn hits_of(work: impl FnOnce()) -> Vec<Mark> {
         HITS.take();
         work();
-        HITS.take().contains(&self)
+        HITS.take()
     }
 }

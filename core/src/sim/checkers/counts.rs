@@ -46,6 +46,7 @@ checks! {
     DeleteCounts, C2, "counts of deletes";
     Abandoned, C2, "writes that a client gave up on";
     LostWrites, C2, "acknowledged writes, held against the final disks";
+    Backups, C2, "keys of complete backups";
     Salvage, C2, "keys that had survived on some disk";
     Refills, C2, "steps by which a damaged node gave up its data";
     Expiry, C2, "turns of nodes that have removed expired values";

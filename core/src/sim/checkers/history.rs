@@ -257,6 +257,14 @@ impl History {
             record.outcome = outcome;
         }
     }
+    /// Returns a copy in which all that was acknowledged at that time or later is in doubt.
+    pub(crate) fn acknowledged_before(&self, at: Micros) -> History {
+        let mut history = self.clone();
+        for record in history.records.iter_mut().filter(|it| it.is_done() && it.ended >= Some(at)) {
+            record.outcome = Outcome::Unknown;
+        }
+        history
+    }
     /// The operation of that number.
     pub fn get(&self, number: OpNumber) -> Option<&Record> {
         self.records.get(number.0 as usize)

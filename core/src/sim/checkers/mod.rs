@@ -13,6 +13,7 @@ mod keys;
 
 mod abandoned;
 mod absent;
+mod backups;
 mod clocks;
 mod counted;
 mod deliveries;
@@ -41,6 +42,7 @@ mod held;
 mod zombie;
 
 pub(super) use all::Checkers;
+pub(super) use backups::Backup;
 pub(super) use boundary::{ends_order, has_lost_unsynced, promises_writes};
 pub use control::ControlChecker;
 pub use counts::{Check, Counts};

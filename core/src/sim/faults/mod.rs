@@ -10,6 +10,7 @@ mod hazards;
 mod nemesis;
 mod size;
 
+mod backups;
 mod bug_scenes;
 mod caches;
 mod damage;

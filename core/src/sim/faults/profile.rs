@@ -32,6 +32,8 @@ enum Source {
     Queues,
     /// The scenes of the named bugs take turns.
     BugScenes,
+    /// Runs of other profiles, with backups.
+    Backups,
 }
 
 impl Profile {
@@ -129,6 +131,11 @@ impl Profile {
             Hazard::Moves,
         ),
         Profile::with("damage", "damaged tables on one owner, or on two", Hazard::Damage),
+        Profile {
+            name: "backups",
+            summary: "backups of available, strong and single databases under faults",
+            source: Source::Backups,
+        },
     ];
 
     const fn of(
@@ -154,6 +161,7 @@ impl Profile {
         match self.source {
             Source::Options(_, checks) => checks,
             Source::BugScenes => &[DeleteCounts, Abandoned],
+            Source::Backups => &[Backups],
             Source::Queues => &[Jobs, Deliveries, Watch],
             Source::Hazard(Hazard::Joins) => &[Settled],
             Source::Hazard(Hazard::Moves) => &[Zones, Plans, Room, Moves],
@@ -217,6 +225,7 @@ impl Profile {
             Source::Options(options, _) => (options(seed), None),
             Source::Hazard(hazard) => (hazard.options(seed), Some(hazard)),
             Source::Queues => (Options::queues(seed), Hazard::of_queues(seed)),
+            Source::Backups => (super::backups::options(seed), None),
             Source::BugScenes => (options_for(bug_of(seed), seed), None),
         }
     }
@@ -224,6 +233,7 @@ impl Profile {
     fn script(&self, options: &Options, hazard: Option<Hazard>) -> Script {
         let script = match (self.source, hazard) {
             (Source::BugScenes, _) => script_for(bug_of(options.seed), options),
+            (Source::Backups, _) => return with_ring(options, super::backups::script(options)),
             (_, Some(hazard)) => hazard.script(options),
             (_, None) => return with_ring(options, default_script(options)),
         };

@@ -83,6 +83,8 @@ pub enum Strain {
     Moved,
     /// Bits change in all tables of a node, which runs on. Healing does not change them back.
     Damage(NodeIndex),
+    /// Backups are made while clients ask, and one when the cluster has settled.
+    Backups,
 }
 
 /// A way of clients that random draws would seldom give.
@@ -149,6 +151,7 @@ impl Strain {
             ("plan", [at, node]) => Strain::Plan(parse_node(at)?, parse_node(node)?),
             ("damage", [node]) => Strain::Damage(parse_node(node)?),
             ("moved", []) => Strain::Moved,
+            ("backups", []) => Strain::Backups,
             ("patient", []) => Strain::Patient,
             ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,
@@ -200,6 +203,7 @@ impl fmt::Display for Strain {
             Strain::Plan(at, node) => write!(f, "plan {at} {node}"),
             Strain::Damage(node) => write!(f, "damage {node}"),
             Strain::Moved => f.write_str("moved"),
+            Strain::Backups => f.write_str("backups"),
             Strain::Patient => f.write_str("patient"),
             Strain::Listen => f.write_str("listen"),
             Strain::Single => f.write_str("single"),

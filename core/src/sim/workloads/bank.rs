@@ -15,6 +15,7 @@ use crate::sim::checkers::{ACCOUNT_COUNT, Check, Ledger, Transfer};
 use crate::sim::cluster::{Audits, Timer};
 use crate::sim::verdict::Checker;
 use crate::value::{Call, Command, Draft, Interpreter, Item, Response, Script, Transaction, Watch};
+use crate::version::Cell;
 use alloc::{boxed::Box, format, vec, vec::Vec};
 use bytes::Bytes;
 
@@ -82,6 +83,12 @@ fn read_of(bank: usize) -> Call {
 
 fn balance_of(value: &[u8]) -> i64 {
     crate::value::integer(value).unwrap_or(0)
+}
+
+/// Returns a bank whose balances do not add up to zero, given what a copy of the keyspace holds of each key.
+pub(super) fn torn_bank(cell_of: impl Fn(&[u8]) -> Option<Cell>) -> Option<usize> {
+    let balance = |bank, account| Some(balance_of(cell_of(&key(bank, Some(account)))?.top().value()?));
+    (0..BANK_COUNT).find(|bank| (0..ACCOUNT_COUNT).filter_map(|it| balance(*bank, it)).sum::<i64>() != 0)
 }
 
 /// A script that works for so many milliseconds, and then counts a key up.

@@ -4,6 +4,7 @@
 
 mod context;
 
+mod backups;
 mod bank;
 mod caches;
 mod calls;
@@ -32,6 +33,7 @@ use crate::sim::cluster::{Audits, Timer, WorkloadId};
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Script};
 use alloc::{boxed::Box, string::String, vec::Vec};
+use backups::Backups;
 use bank::Banks;
 use caches::Caches;
 use calls::Calls;
@@ -110,6 +112,7 @@ impl Workloads {
             (is_strong && options.has_queues).then(|| boxed(Workers::new(seed))),
             Some(boxed(Steady::new(seed))),
             Pipelines::of(options, script).map(boxed),
+            Backups::of(options, script).map(boxed),
         ];
         Workloads {
             keys: KeyClients::new(options, script),
