@@ -18,6 +18,18 @@ use once_cell::race::OnceBox;
 /// Takes the place of an answer that does not fit its request.
 pub const UNEXPECTED: Refusal = Refusal::Invalid("internal error: unexpected reply from a shard");
 
+/// The refusal of a request that was never sent to a shard.
+pub const NOT_BEGUN: Refusal =
+    Refusal::TryAgain("the node was too busy, or is stopping, and has not begun with it");
+
+/// Returns the refusal of a request that was sent to a shard and never answered.
+pub fn unanswered(may_write: bool) -> Refusal {
+    match may_write {
+        true => Refusal::InDoubt { acks: 0, needed: 1 },
+        false => Refusal::TryAgain("the node stops before it has an answer"),
+    }
+}
+
 /// How the reply to one request is encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
@@ -77,6 +89,17 @@ pub fn refuse(refusal: &Refusal, view: Option<&ClusterView>, out: &mut Replies<'
 #[inline]
 pub fn is_unacknowledged(reply: &Reply) -> bool {
     matches!(reply, Reply::Refused(refusal) if !matches!(refusal, Refusal::AnswerTooLarge(_) | Refusal::StepTooLarge | Refusal::TooLong(_)))
+}
+
+/// Whether the request of this reply has changed nothing, so that it can be made again.
+pub fn is_repeatable(reply: &Reply) -> bool {
+    matches!(reply, Reply::Read(_) | Reply::Page(_))
+}
+
+/// Whether a reply shows how large the values or elements of its client are.
+pub fn tells_size(reply: &Reply) -> bool {
+    matches!(reply, Reply::Read(_))
+        || matches!(reply.response(), Some(Response::Null | Response::Value(_) | Response::Items(_)))
 }
 
 /// Memory for a key of a page beside its bytes.

@@ -4,7 +4,7 @@
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::message::OpId;
 use crate::value::{Call, Command, Expiry, Held, Kind, Response, Stop, Transaction, Version};
-use crate::version::{ExpireWhen, SIBLING_COUNT_MAX, Stamp};
+use crate::version::{ExpireWhen, Hlc, SIBLING_COUNT_MAX, Stamp};
 use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
@@ -36,9 +36,8 @@ pub struct Request {
     pub came_at: Micros,
     /// When the client gives up, on the monotonic clock. Unfinished by then: [`Refusal::InDoubt`], `NoQuorum` or `TryAgain`.
     pub deadline: Micros,
-    /// Set if it may have waited unread, because the node was paused: since when, on the wall clock. Its client may have given
-    /// up and written something newer through another node, so it must replace nothing that was written since.
-    pub since: Option<Micros>,
+    /// Set if its client may have given up on it, and written something newer.
+    pub since: Option<Since>,
     /// Whether its client awaits the answer. A later hang-up comes as [`super::Input::HungUp`].
     pub presence: Presence,
     /// What to do.
@@ -51,6 +50,26 @@ impl Request {
     pub fn new(keyspace: KeyspaceId, now: Micros, timeout: Micros, op: Op) -> Request {
         let presence = Presence::Connected;
         Request { keyspace, came_at: now, deadline: now + timeout, since: None, presence, op }
+    }
+}
+
+/// Since when a request may be stale, because the node was paused or its client has hung up. It must replace
+/// nothing that others have written since.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Since {
+    /// The time on the wall clock.
+    pub wall: Micros,
+    /// The request arrived during a pause that began about then. So it is newer than all that its shard had seen
+    /// before the pause.
+    pub is_pause: bool,
+    /// The stamp of its client's own latest write of the key, which it may replace.
+    pub own: Hlc,
+}
+
+impl Since {
+    /// That of a request that has arrived during a pause.
+    pub fn pause(wall: Micros) -> Since {
+        Since { wall, is_pause: true, own: Hlc(0) }
     }
 }
 
@@ -73,7 +92,7 @@ pub(super) struct Client {
     pub keyspace: KeyspaceId,
     pub came_at: Micros,
     pub deadline: Micros,
-    pub since: Option<Micros>,
+    pub since: Option<Since>,
     pub presence: Presence,
 }
 
@@ -83,7 +102,7 @@ impl Client {
     #[inline]
     pub fn may_have_moved_on(&self, wall: Micros) -> bool {
         let waited_max = if self.presence == Presence::Connected { WAITED_MAX } else { RESTAMP_WITHIN };
-        self.since.is_some_and(|since| wall.since(since) > waited_max)
+        self.since.is_some_and(|since| wall.since(since.wall) > waited_max)
     }
 }
 

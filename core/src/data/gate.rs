@@ -3,7 +3,7 @@
 //! After a start, requests and messages wait here for a moment, until the control plane has compared the data folder with
 //! what the other members know of it (`control/recovery/folder_check.rs`). A folder that is an old copy serves nothing.
 
-use super::client::{Op, Presence, Refusal, Request, RequestId};
+use super::client::{Op, Presence, Refusal, Request, RequestId, Since};
 use super::context::Context;
 use crate::base::{MemberId, Micros, Now, PartitionId};
 use crate::message::DataMessage;
@@ -119,7 +119,7 @@ pub fn resume(cx: &Context, arrived: Now, request: &mut Request) -> Result<(), R
     let waited = cx.now().mono.since(arrived.mono);
     if waited > APART {
         // Its client may have given up and written something newer.
-        request.since.get_or_insert(cx.wall_clock().own().wall - waited);
+        request.since.get_or_insert(Since::pause(cx.wall_clock().own().wall - waited));
     }
     if request.deadline <= cx.now().mono { Err(STARTING) } else { Ok(()) }
 }
@@ -144,8 +144,9 @@ fn check_clock(cx: &Context, request: &mut Request, ahead_ms: i64) -> Result<(),
     }
     // It was read off the own clock, before or after that was set.
     let distance = |time: &Micros| time.0.abs_diff(cx.now().wall.0);
-    request.since =
-        request.since.map(|since| core::cmp::min_by_key(since, cx.wall_clock().corrected(since), distance));
+    if let Some(Since { wall, .. }) = &mut request.since {
+        *wall = core::cmp::min_by_key(*wall, cx.wall_clock().corrected(*wall), distance);
+    }
     Ok(())
 }
 

@@ -62,7 +62,7 @@ pub(crate) use calls::check_call_sizes;
 pub use catch_up::{CatchUpLimits, NoRoom, Progress, Standing};
 pub use client::{
     KEY_BYTES_MAX, Named, Op, Page, PageEntry, Presence, ReadReply, Refusal, Reply, Request, RequestId,
-    VALUE_BYTES_MAX, Wait, Waiter, WriteReply,
+    Since, VALUE_BYTES_MAX, Wait, Waiter, WriteReply,
 };
 pub use gc::Unconfirmed;
 pub use inspect::Inspected;

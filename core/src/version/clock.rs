@@ -18,6 +18,10 @@ impl Hlc {
     pub fn is_late_and_awaited(self) -> bool {
         self.0 & (LATE | AWAITED) == LATE | AWAITED
     }
+    /// Whether it was given to a request that was read late, with or without a client that still waited.
+    pub(crate) fn is_late(self) -> bool {
+        self.0 & LATE != 0
+    }
     /// The Unix millisecond it lies in.
     pub fn millis(self) -> u64 {
         self.0 >> 16
@@ -56,6 +60,8 @@ pub struct Clock {
     ceiling: Hlc,
     /// The last such times, for clients that have gone and for those that still wait: milliseconds above a count.
     late: [u64; 2],
+    /// Counts the times that [`Clock::just_above`] has given.
+    backdated_count: u64,
     /// When it last rested for a while, and what it had shown by then.
     rest: (Micros, Hlc),
 }
@@ -63,7 +69,7 @@ pub struct Clock {
 impl Clock {
     /// A clock that goes on above what an earlier one had persisted.
     pub fn restored(ceiling: Hlc) -> Clock {
-        Clock { last: ceiling, ceiling, late: [0; 2], rest: (Micros(0), Hlc(0)) }
+        Clock { last: ceiling, ceiling, late: [0; 2], backdated_count: 0, rest: (Micros(0), Hlc(0)) }
     }
     /// The next time, above all given and observed ones.
     pub fn next(&mut self, wall: Micros) -> Hlc {
@@ -76,13 +82,22 @@ impl Clock {
     }
     /// No time was given since `wall`, for a while.
     pub fn rested(&mut self, wall: Micros) {
-        self.rest = (wall, self.last);
+        // Of two rests with nothing between them, the earlier one says more.
+        if self.rest.1 != self.last || wall < self.rest.0 {
+            self.rest = (wall, self.last);
+        }
     }
+
+    /// What it had shown when it last rested, if that was at `wall` or before.
+    pub(crate) fn shown_at_rest(&self, wall: Micros) -> Hlc {
+        if self.rest.0 <= wall { self.rest.1 } else { Hlc(0) }
+    }
+
     /// The greatest time that it may have given by `since`. After a start, or if others' clocks are ahead, it is ahead of the
     /// wall clock.
     pub fn shown_by(&self, since: Micros) -> Hlc {
         let end = Hlc(Hlc::from_millis(since.as_millis()).0 | u64::from(u16::MAX));
-        if self.rest.0 <= since + APART { end.max(self.rest.1) } else { end }
+        end.max(self.shown_at_rest(since + APART))
     }
     /// A time at `wall` for a request that was read late. Each is above the one before, so the requests of one client keep their
     /// order.
@@ -93,6 +108,17 @@ impl Clock {
         let mark = if is_awaited { LATE | AWAITED } else { LATE };
         Hlc(Hlc::from_millis(millis).0 | mark | count)
     }
+
+    /// A time in the past for a request that was read late: above `floor`, and in its millisecond or the next one.
+    ///
+    /// Unlike [`Clock::late`] it does not follow the times of other requests, which may be later. A time repeats
+    /// only after 16,384 others, and that matters only if both are for one key.
+    pub(crate) fn just_above(&mut self, floor: Hlc) -> Hlc {
+        self.backdated_count = (self.backdated_count + 1) % (1 << LATE_BITS);
+        let at = |millis| Hlc(Hlc::from_millis(millis).0 | LATE | self.backdated_count);
+        if at(floor.millis()) > floor { at(floor.millis()) } else { at(floor.millis() + 1) }
+    }
+
     /// Goes past `seen`.
     pub fn observe(&mut self, seen: Hlc) {
         self.last = self.last.max(seen);
@@ -148,6 +174,15 @@ mod tests {
         given.dedup();
         assert_eq!(given.len(), 120_000);
         assert_eq!(clock.next(wall).millis(), 1_001, "what came late moves nothing forward");
+    }
+
+    #[test]
+    fn backdated_times_of_one_key_rise_and_those_of_others_do_not_follow_them() {
+        let (mut clock, old) = (Clock::restored(Hlc(0)), Hlc::from_millis(1_000));
+        let chain: Vec<Hlc> =
+            core::iter::successors(Some(old), |at| Some(clock.just_above(*at))).take(40_000).collect();
+        assert!(chain.is_sorted_by(|a, b| a < b) && chain[39_999].millis() == 1_002);
+        assert_eq!(clock.just_above(old).millis(), 1_000);
     }
 
     #[test]

@@ -31,12 +31,12 @@ pub fn plan(
     let planned = match spec {
         None if route::is_http(args.get(0)) => Ok(Plan::HangUp),
         _ if session.is_sentinel() => sentinel::plan(spec, args, session, node, out),
-        _ if session.multi.is_open() && !spec.is_some_and(transaction::is_never_queued) => {
+        _ if session.multi.is_open() && !spec.is_some_and(|spec| spec.verb.is_never_queued()) => {
             transaction::queue(spec, args, session, node, now_ms, out)
         }
         _ => route::admit(spec, args, session, node).and_then(|spec| match spec.verb {
             Verb::Multi | Verb::Exec | Verb::Discard | Verb::Watch | Verb::Unwatch => {
-                transaction::plan(spec.verb, args, session, node, now_ms, out)
+                transaction::plan(spec, args, session, node, now_ms, out)
             }
             // A transaction cannot wait for the other members, and lists only the clients of this node.
             Verb::Client if is(args.get(1), "list") && node.is_one_server() => {

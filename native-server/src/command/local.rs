@@ -21,7 +21,6 @@ use super::session::Session;
 use super::table::{Spec, Verb};
 use super::time;
 use crate::host::resp::{Args, Protocol, Replies};
-use kvorum_core::command::select;
 
 /// Whether a connection goes on after an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,17 +55,6 @@ pub fn run(
     out: &mut Replies<'_>,
 ) -> Result<Next, CommandError> {
     match spec.verb {
-        Verb::Ping if session.only_listens() && args.len() <= 2 => {
-            out.array(2);
-            out.bulk(b"pong");
-            out.bulk(args.get(1));
-        }
-        Verb::Ping => match args.len() {
-            1 => out.simple("PONG"),
-            2 => out.bulk(args.get(1)),
-            _ => return Err(err("wrong number of arguments for 'ping' command")),
-        },
-        Verb::Echo => out.bulk(args.get(1)),
         Verb::Quit => {
             out.ok();
             return Ok(Next::Close);
@@ -77,12 +65,6 @@ pub fn run(
             session.info.set_keyspace(session.keyspace);
             session.info.set_protocol(Protocol::V2);
             out.simple("RESET");
-        }
-        Verb::Select => {
-            let id = select(args.get(1), node.view().map(|view| &**view))?;
-            session.keyspace = id;
-            session.info.set_keyspace(id);
-            out.ok();
         }
         Verb::ReadOnly | Verb::ReadWrite | Verb::Asking => out.ok(),
         Verb::Time => {

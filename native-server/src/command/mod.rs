@@ -18,8 +18,6 @@ mod table;
 
 mod arguments;
 
-mod copies;
-
 mod client;
 
 mod slow_log;
@@ -51,7 +49,7 @@ mod plan;
 // The planners.
 mod acl;
 mod eval;
-mod keyspace;
+mod in_core;
 mod login;
 mod notifications;
 mod pubsub;
@@ -69,20 +67,17 @@ pub use admin_call::{AdminCall, AdminCallDone};
 pub use arguments::CommandError;
 pub use census::Census;
 pub use client::{ClientInfo, ListedClient};
-pub use copies::is_wait;
 pub use dispatch::{plan, plan_plain};
 pub use hot_keys::{HotKeys, Sampler};
 pub use kvorum_core::command::{
-    Answer, Interruption, LocalJob, Moment, ScanWalk, Task, is_unacknowledged, refusal_message, refuse,
-    reply_bytes, with_room,
+    Answer, Interruption, LocalJob, Moment, ScanWalk, Task, refusal_message, reply_bytes,
 };
 pub use kvorum_core::value::{cursor_of, place_of};
 pub use messages::encode_delivery;
 pub use monitor::Monitors;
 pub use node::{CommandStats, NodeFacts, NodeLoad, NodeSettings, Sentinel};
 pub use plan::Plan;
-pub use scope::scope_of;
 pub use script::{CpuMeter, Lua, Scripts};
-pub use session::{ReplyMode, Session};
+pub use session::Session;
 pub use slow_log::{SlowCommand, SlowLog, Summary};
 pub use table::{CommandId, Row, Spec, Verb, find, specs};

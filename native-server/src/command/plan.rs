@@ -2,6 +2,7 @@
 
 use super::admin_call::AdminCall;
 use super::local;
+use kvorum_core::command::connection::Written;
 use kvorum_core::command::{Answer, Route, Task};
 use kvorum_core::data::Op;
 
@@ -27,6 +28,18 @@ pub enum Plan {
     Run(Box<Task>),
     /// Wait for the admin thread to do this.
     Wait(Box<AdminCall>),
+}
+
+impl Plan {
+    /// What the planning has appended to the output.
+    #[inline]
+    pub fn written(&self) -> Written {
+        match self {
+            Plan::Answered | Plan::AnsweredAndClose => Written::Answer,
+            Plan::Pushed => Written::Push,
+            _ => Written::Nothing,
+        }
+    }
 }
 
 impl From<Route> for Plan {

@@ -1,19 +1,15 @@
 //! Checks that a client may send a command, and hands it to the module that plans it.
 
-use super::arguments::{
-    CommandError, call_of, err, is, no_member, unknown_command, unknown_subcommand, wrong_arity,
-};
+use super::arguments::{CommandError, call_of, err, is, unknown_command, unknown_subcommand, wrong_arity};
 use super::description::unsupported;
 use super::node::NodeFacts;
 use super::plan::Plan;
 use super::scope::caller_of;
 use super::session::Session;
 use super::table::{Spec, Verb};
-use super::{acl, copies, eval, keyspace, local, login, notifications, pubsub, rights, tracking};
+use super::{acl, eval, in_core, local, login, notifications, pubsub, rights, tracking};
 use crate::host::resp::{Args, Replies};
-use bytes::Bytes;
-use kvorum_core::command::{Answer, route};
-use kvorum_core::data::Op;
+use kvorum_core::command::{AllKeys, route, route_all_keys};
 
 /// Refuses a command that is unknown, that has the wrong number of arguments, or that this client may not send now.
 #[inline]
@@ -103,16 +99,22 @@ fn plan_own(
         {
             local::help(spec, args, out).map(Plan::from)
         }
-        Verb::KvExplain => Ok(Plan::Ask {
-            op: Op::Explain { key: Bytes::copy_from_slice(args.get(1)) },
-            answer: Answer::Explained,
-        }),
         Verb::Object | Verb::Memory | Verb::XGroup | Verb::XInfo => Err(unknown_subcommand(spec, args)),
-        Verb::Scan | Verb::Keys | Verb::RandomKey | Verb::DbSize | Verb::FlushDb | Verb::FlushAll => {
-            keyspace::plan(spec, args, session, node)
-        }
+        Verb::Scan
+        | Verb::Keys
+        | Verb::RandomKey
+        | Verb::DbSize
+        | Verb::FlushDb
+        | Verb::FlushAll
+        | Verb::KvExplain
+        | Verb::Select
+        | Verb::Wait
+        | Verb::WaitAof
+        | Verb::Ping
+        | Verb::Echo => in_core::plan(spec, args, session, node, now_ms, out),
         Verb::Cluster if is(args.get(1), "countkeysinslot") && args.len() == 3 => {
-            keyspace::plan(spec, args, session, node)
+            let view = node.view().map(|view| &**view);
+            route_all_keys(AllKeys::CountInSlot, args, session.keyspace, view).map(Plan::from)
         }
         Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo | Verb::Script => {
             eval::plan(spec, args, session, node, now_ms, out)
@@ -130,12 +132,6 @@ fn plan_own(
             tracking::plan(spec, args, session, node, out)
         }
         Verb::Config if is(args.get(1), "set") => notifications::configure(spec, args, session, node, out),
-        Verb::Wait | Verb::WaitAof => {
-            copies::check_arguments(spec.verb, args, now_ms)?;
-            let view = node.view().ok_or_else(no_member)?;
-            session.last_write.answer(spec.verb, &view.topology, session.keyspace, out);
-            Ok(Plan::Answered)
-        }
         Verb::Auth => login::auth(args, session, node, out),
         Verb::Hello => login::hello(args, session, node, out),
         Verb::Acl => acl::plan(spec, args, session, node, out),

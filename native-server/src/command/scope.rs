@@ -18,6 +18,5 @@ pub fn is_strong(session: &Session, node: &dyn NodeFacts) -> bool {
 /// The session as the sender of a command.
 #[inline]
 pub fn caller_of(session: &Session, node: &dyn NodeFacts, now_ms: u64) -> Caller {
-    let (keyspace, protocol) = (session.keyspace, session.protocol);
-    Caller { client: session.info.id, keyspace, scope: scope_of(session, node), protocol, now_ms }
+    session.caller(session.info.id, node.view().map(|view| &**view), now_ms)
 }

@@ -5,6 +5,7 @@
 //! A node lists the other Sentinels, and no replicas. Every user that has logged in may ask, whatever its rights.
 
 use super::arguments::{CommandError, err, is, unknown_command};
+use super::in_core;
 use super::local::{self, REDIS_VERSION};
 use super::node::{NodeFacts, Sentinel};
 use super::plan::Plan;
@@ -71,7 +72,8 @@ pub fn plan(
             "not done: a client of the Sentinel port has at most {SUBSCRIPTION_COUNT_MAX} subscriptions of {CHANNEL_BYTES_MAX} bytes"
         ))),
         Subscribe | PSubscribe | Unsubscribe | PUnsubscribe => pubsub::plan(spec, args, session, node, out),
-        Ping | Echo | Quit => local::run(spec, args, session, node, out).map(Plan::from),
+        Ping | Echo => in_core::plan(spec, args, session, node, node.now_us() / 1_000, out),
+        Quit => local::run(spec, args, session, node, out).map(Plan::from),
         Client if is_about_itself() => local::run(spec, args, session, node, out).map(Plan::from),
         Role => {
             out.array(2);

@@ -1,5 +1,4 @@
-//! What a client connection has said about itself and how it wants to be answered: its name, its protocol version,
-//! `CLIENT REPLY`, a `MULTI`.
+//! The session of a client: the core's, and what only the server has, such as a login and subscriptions.
 
 mod node_commands;
 mod tracking;
@@ -8,31 +7,19 @@ pub use node_commands::NodeCommands;
 pub use tracking::{Tracking, TrackingOptions};
 
 use super::client::ClientInfo;
-use super::copies::LastWrite;
 use super::description::description_of;
 use super::monitor::Monitor;
 use crate::host::resp::{Protocol, Replies};
 use crate::shared::access::{Access, DEFAULT, Login};
 use crate::shared::pubsub::{Subscriptions, Topic};
-use kvorum_core::base::KeyspaceId;
-use kvorum_core::command::Multi;
+use kvorum_core::command;
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
-/// What `CLIENT REPLY` asked for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum ReplyMode {
-    /// Every command is answered.
-    #[default]
-    On,
-    /// None is.
-    Off,
-    /// The next one is not.
-    SkipNext,
-}
-
-/// What a connection has said about itself and how it wants to be answered.
+/// See the module. It dereferences to the core's session, which has the database, the protocol and the `MULTI`.
 #[derive(Debug)]
 pub struct Session {
+    core: command::Session,
     /// Shared with `CLIENT LIST`.
     pub info: Arc<ClientInfo>,
     /// `None` until it has given a password that it needs.
@@ -40,45 +27,44 @@ pub struct Session {
     /// Derived from `login` and `is_sentinel`.
     is_restricted: bool,
     is_sentinel: bool,
-    /// For `WAIT`.
-    pub last_write: LastWrite,
-    /// The version it speaks.
-    pub protocol: Protocol,
-    /// Whether it wants answers.
-    pub reply_mode: ReplyMode,
-    /// The keyspace that its commands are about.
-    pub keyspace: KeyspaceId,
-    /// Its `MULTI`, and the keys that it watches.
-    pub multi: Multi,
     /// Set once its `MULTI` has a command about the node.
     pub node_commands: Option<Box<NodeCommands>>,
     /// Set by `CLIENT TRACKING ON`.
     pub tracking: Option<Box<Tracking>>,
     /// Set by `MONITOR`.
     pub monitor: Option<Box<Monitor>>,
-    /// The command that is being planned is not answered before the other members know what it has changed.
-    pub awaits_members: bool,
     /// Empty only during an `EXEC`.
     subscriptions: Option<Box<Subscriptions>>,
+}
+
+impl Deref for Session {
+    type Target = command::Session;
+
+    #[inline]
+    fn deref(&self) -> &command::Session {
+        &self.core
+    }
+}
+
+impl DerefMut for Session {
+    #[inline]
+    fn deref_mut(&mut self) -> &mut command::Session {
+        &mut self.core
+    }
 }
 
 impl Session {
     /// A session that has just begun.
     pub fn new(info: Arc<ClientInfo>, login: Option<Login>) -> Session {
         let mut session = Session {
+            core: command::Session::default(),
             info,
             login: None,
             is_restricted: true,
             is_sentinel: false,
-            last_write: LastWrite::default(),
-            protocol: Protocol::V2,
-            reply_mode: ReplyMode::On,
-            keyspace: KeyspaceId(0),
-            multi: Multi::default(),
             node_commands: None,
             tracking: None,
             monitor: None,
-            awaits_members: false,
             subscriptions: None,
         };
         session.change_subscriptions(Option::take);

@@ -1,31 +1,10 @@
 //! Finds a supported command by its name. `CONTRIBUTING.md` says how to add one.
 
+pub use kvorum_core::command::Verb;
+
 use super::description::{Description, commands, subcommands_of};
 use std::num::{NonZeroU8, NonZeroU16};
 use std::sync::LazyLock;
-
-macro_rules! verbs {
-    ($($variant:ident,)*) => {
-        /// Tells the commands apart whose code is in the server.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-        #[allow(missing_docs)] // The table describes them.
-        pub enum Verb {
-            /// Any command whose code is in the core.
-            Data,
-            $($variant),*
-        }
-        const VERBS: &[(&str, Verb)] = &[$((stringify!($variant), Verb::$variant)),*];
-    };
-}
-
-// Each is its command's name without punctuation.
-verbs! {
-    Scan, Keys, RandomKey, DbSize, FlushDb, FlushAll, Object, Memory, Multi, Exec, Discard, Watch, Unwatch, Eval,
-    EvalSha, EvalRo, EvalShaRo, Script, Ping, Echo, Hello, Auth, Acl, Quit, Reset, Select, Client, ReadOnly,
-    ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Monitor, Latency, Module, Time, Role, Wait, WaitAof,
-    KvExplain, XGroup, XInfo,
-    Publish, SPublish, Subscribe, PSubscribe, SSubscribe, Unsubscribe, PUnsubscribe, SUnsubscribe, PubSub,
-}
 
 /// The place of a supported command in the table, in one byte.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -113,8 +92,7 @@ static TABLE: LazyLock<(Vec<Spec>, [Option<CommandId>; INDEX_SIZE])> = LazyLock:
     for description in supported() {
         let number = u8::try_from(specs.len() + 1).ok().and_then(NonZeroU8::new);
         let (id, name) = (CommandId(number.expect("there are at most 255 commands")), description.name);
-        let own = VERBS.iter().find(|(verb, _)| verb.eq_ignore_ascii_case(&name.replace(['.', '_'], "")));
-        let verb = own.map_or(Verb::Data, |(_, verb)| *verb);
+        let verb = Verb::of(name);
         let subcommands: Vec<_> = subcommands_of(name).collect();
         let may_write = matches!(verb, Verb::Exec | Verb::Eval | Verb::EvalSha)
             || subcommands.iter().chain([&description]).any(|it| it.flags.contains(&"write"));
@@ -195,7 +173,7 @@ mod tests {
         for spec in specs() {
             assert_eq!(spec.verb == Verb::Data, spec.description.definition.is_some(), "{}", spec.name);
         }
-        assert_eq!(specs().iter().filter(|spec| spec.verb != Verb::Data).count(), VERBS.len());
+        assert_eq!(specs().iter().filter(|spec| spec.verb != Verb::Data).count(), Verb::NAMED.len());
         assert_eq!([CommandId::GET, CommandId::SET].map(|id| id.spec().name), ["get", "set"]);
     }
 

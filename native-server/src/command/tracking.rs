@@ -186,7 +186,8 @@ fn describe(tracking: Option<&Tracking>, out: &mut Replies<'_>) {
 /// A command of a tracking client is planned, and not sent yet: enters the keys that it reads, and marks what it writes.
 #[cold]
 pub fn on_planned(spec: &Spec, args: Args<'_>, plan: &mut Plan, session: &mut Session, node: &dyn NodeFacts) {
-    let is_strong = is_strong(session, node);
+    let (is_strong, is_in_multi) = (is_strong(session, node), session.multi.is_open());
+    let is_refused = session.multi.is_broken();
     let Some(Tracking { tracker, options, has_caching, queued, may_block, .. }) =
         session.tracking.as_deref_mut()
     else {
@@ -196,18 +197,18 @@ pub fn on_planned(spec: &Spec, args: Args<'_>, plan: &mut Plan, session: &mut Se
     let command = spec.description_for(args.get(1));
     let reads = match spec.verb {
         // A step tells what its scripts have read. One in a `MULTI` may not become a step, so it counts as reading all its keys.
-        Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo => !is_strong || session.multi.is_open(),
+        Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo => !is_strong || is_in_multi,
         _ => command.flags.contains(&"readonly"),
     };
     let is_cached = if *has_caching { !options.opts_out } else { !options.opts_in };
-    if reads && is_cached && !session.multi.is_broken() {
+    if reads && is_cached && !is_refused {
         let keys = command.keys_in(args).unwrap_or_default().into_iter().map(|(at, _)| args.get(at));
         let keys = keys.filter(|key| {
             !options.is_broadcast || (!is_strong && prefix_of(&options.prefixes, key).is_some())
         });
         queued.extend(keys.map(Bytes::copy_from_slice));
     }
-    if session.multi.is_open() {
+    if is_in_multi {
         return;
     }
     *has_caching &= spec.verb == Verb::Client;

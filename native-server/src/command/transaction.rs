@@ -7,16 +7,11 @@ use super::scope::caller_of;
 use super::script::name_of;
 use super::session::Session;
 use super::table::{Spec, Verb, find};
-use super::{eval, notifications, pubsub, route};
+use super::{eval, in_core, notifications, pubsub, route};
 use crate::host::resp::{Args, OwnedArgs, Replies};
 use kvorum_core::command::{Queued, Route, not_in_transaction};
 
-/// Whether a command is carried out at once also behind a `MULTI`.
-pub fn is_never_queued(spec: &Spec) -> bool {
-    matches!(spec.verb, Verb::Exec | Verb::Discard | Verb::Multi | Verb::Watch | Verb::Quit | Verb::Reset)
-}
-
-/// Takes any other command behind a `MULTI`.
+/// Queues a command that follows `MULTI`.
 #[cold]
 pub fn queue(
     spec: Option<&'static Spec>,
@@ -101,15 +96,15 @@ fn judge(
         return judge_harmless(spec, args, session);
     }
     if let Some(call) = call_of(spec, args)? {
-        let (queued, votes) = Queued::of_call(call, caller_of(session, node, now_ms))?;
-        session.last_write.queue(votes);
-        return Ok(queued);
+        let caller = caller_of(session, node, now_ms);
+        return session.queued_call(call, caller);
+    }
+    if let Some(queued) = session.queued_setting(spec.verb, args) {
+        return queued;
     }
     let mut encoded = Vec::new();
     let out = &mut Replies::new(&mut encoded, session.protocol);
     let plan = match spec.verb {
-        Verb::Unwatch => return Ok(Queued::unwatch()),
-        Verb::Select => return Queued::select(args.get(1), session.keyspace),
         // The only one that would change something while it is checked.
         Verb::SlowLog if args.len() == 2 && is(args.get(1), "reset") => Plan::Answered,
         _ => match route::plan(spec, args, session, node, now_ms, out) {
@@ -133,25 +128,20 @@ fn judge(
 
 /// `MULTI`, `EXEC`, `DISCARD`, `WATCH` and `UNWATCH`.
 pub fn plan(
-    verb: Verb,
+    spec: &Spec,
     args: Args<'_>,
     session: &mut Session,
     node: &dyn NodeFacts,
     now_ms: u64,
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
-    if !session.multi.is_open() || matches!(verb, Verb::Exec | Verb::Discard) {
+    if !session.multi.is_open() || matches!(spec.verb, Verb::Exec | Verb::Discard) {
         session.node_commands = None;
     }
-    match verb {
-        Verb::Multi => session.multi.begin()?,
-        Verb::Exec => return exec(session, node, now_ms),
-        Verb::Discard => session.multi.discard()?,
-        Verb::Watch => return session.multi.watch(args, caller_of(session, node, now_ms)).map(Plan::from),
-        _ => session.multi.unwatch(),
+    match spec.verb {
+        Verb::Exec => exec(session, node, now_ms),
+        _ => in_core::plan(spec, args, session, node, now_ms, out),
     }
-    out.ok();
-    Ok(Plan::Answered)
 }
 
 fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan, CommandError> {

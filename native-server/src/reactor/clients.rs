@@ -3,34 +3,24 @@
 //! This part owns the connections and the lists of those that need attention. It puts requests for shards and events for
 //! tasks into the outbox. In the node's shared state it changes the list of clients, the counters, the slow log and the hot keys.
 //!
-//! `dispatch` reads commands and starts them, and `requests` sends a single one. `batches` and `queued` start
-//! those that had to wait, on strong and on available keys. `loading` answers while the node starts, `held`
-//! holds answers back until other members know of their commands, `stalls`
-//! watches clients that stop, `messages` delivers to subscribers, `invalidations` to tracking clients, and
-//! `facts` answers what commands ask about the node.
+//! `dispatch` reads commands and plans them. `loading` answers while the node starts, `held` holds answers back until
+//! other members know of their commands, `stalls` watches clients that stop, `messages` delivers to subscribers,
+//! `invalidations` to tracking clients, and `facts` answers what commands ask about the node.
 
-mod batches;
 mod dispatch;
 mod facts;
 mod held;
 mod invalidations;
 mod loading;
 mod messages;
-mod queued;
-mod repeated_puts;
-mod requests;
 mod stalls;
 
 use super::connection::{Blocked, Connection};
 use super::context::{Context, TaskEvent};
-use super::ids::{CONNECTION_COUNT_MAX, Source, Waiter};
+use super::ids::{CONNECTION_COUNT_MAX, Source};
 use super::mailbox::{Caller, Mail};
-use super::pause::PausedSince;
 use super::shared::bump;
-use crate::command::{
-    AdminCallDone, ClientInfo, Interruption, Sampler, Session, SlowCommand, Task, is_unacknowledged,
-    reply_bytes,
-};
+use crate::command::{AdminCallDone, ClientInfo, Interruption, Sampler, Session, SlowCommand};
 use crate::host::keepalive::keep_alive;
 use crate::host::stream::{Stream, canonical};
 use crate::shared::budget::Account;
@@ -38,7 +28,9 @@ use crate::shared::recipient::Address;
 use crate::shared::tracking::Invalidation;
 use dispatch::{Dispatcher, Mode};
 use kvorum_core::base::{Micros, Now};
-use kvorum_core::data::{Presence, Refusal, Reply};
+use kvorum_core::command::Route;
+use kvorum_core::command::connection::{Pause, RunningTask, large_bytes};
+use kvorum_core::data::{Presence, Reply};
 use loading::EarlyClients;
 use mio::Interest;
 use slab::Slab;
@@ -72,7 +64,7 @@ type Connections = Slab<Box<Connection>>;
 
 /// The connection at a place, unless another client has taken that place since.
 fn find(connections: &mut Connections, place: u32, id: u64) -> Option<&mut Connection> {
-    connections.get_mut(place as usize).map(Box::as_mut).filter(|found| found.session.info.id == id)
+    connections.get_mut(place as usize).map(Box::as_mut).filter(|found| found.client.session.info.id == id)
 }
 
 impl Clients {
@@ -98,32 +90,28 @@ impl Clients {
 
     /// Whether all commands are answered, and all answers sent.
     pub fn is_quiet(&self) -> bool {
-        self.dispatcher.ready.count() == 0
-            && self.connections.iter().all(|(_, each)| each.pipeline.is_flushed())
+        self.dispatcher.ready.count() == 0 && self.connections.iter().all(|(_, each)| each.is_flushed())
     }
 
     /// When [`Clients::run_timers`] is due. The ends of drains need no timer, because a thread never sleeps for long.
     pub fn wake_at(&self) -> Option<Micros> {
-        [self.dispatcher.large.wake_at(), self.dispatcher.held.wake_at(), self.stalls.due(), self.early.due()]
-            .into_iter()
-            .flatten()
-            .min()
+        [self.dispatcher.held.wake_at(), self.stalls.due(), self.early.due()].into_iter().flatten().min()
     }
 
     /// After a pause of the thread, marks the clients that have commands from before it.
     pub fn begin_turn(&mut self, cx: &Context<'_>) {
         self.dispatcher.command_count = 0;
-        if cx.pause.current().is_some() {
+        if let Some(pause) = cx.polls.pause() {
             for (_, connection) in self.connections.iter_mut().filter(|(_, each)| each.has_unstarted()) {
-                connection.mark_paused(cx.now, cx.pause.current());
+                connection.commands.on_pause(cx.now, pause, true);
             }
         }
     }
 
     pub fn run_timers(&mut self, cx: &mut Context<'_>) {
         let now = cx.now.mono;
-        if self.dispatcher.large.wake(now) {
-            self.admit_large();
+        if cx.large.wake(now) {
+            self.admit_large(cx);
         }
         self.dispatcher.end_drains(now, &mut self.connections);
         held::release(cx, &mut self.connections, &mut self.dispatcher);
@@ -140,7 +128,7 @@ impl Clients {
         mut stream: Stream,
         address: SocketAddr,
         local: Option<SocketAddr>,
-        paused: Option<PausedSince>,
+        pause: Option<Pause>,
     ) -> Option<&mut Session> {
         let (shared, thread, place) = (cx.shared, cx.thread, self.connections.vacant_key());
         if is_full(cx) || place >= CONNECTION_COUNT_MAX {
@@ -176,63 +164,48 @@ impl Clients {
         let session = Session::new(info, shared.settings.access.anonymous());
         self.sequences.resize(self.sequences.len().max(place + 1), 0);
         let mut connection = Connection::new(place as u32, stream, session, account, self.sequences[place]);
-        connection.mark_paused(cx.now, paused);
+        if let Some(pause) = pause {
+            connection.commands.on_pause(cx.now, pause, false);
+        }
         if self.dispatcher.mode == Mode::Loading {
             self.early.add(&mut connection);
         }
-        Some(&mut self.connections.vacant_entry().insert(Box::new(connection)).session)
+        Some(&mut self.connections.vacant_entry().insert(Box::new(connection)).client.session)
     }
 
     fn remove(&mut self, cx: &mut Context<'_>, place: u32) {
-        let now = cx.shared.clock.now();
-        self.hang_up(cx, place, now);
+        self.hang_up(cx, place);
         let mut connection = self.connections.remove(place as usize);
         connection.say_goodbye();
-        self.end_large(now.mono, connection.pipeline.take_large(None));
-        self.sequences[place as usize] = connection.pipeline.next_sequence();
-        cx.recent_writes.forget(place);
+        self.end_large(cx, connection.client.large.iter().map(|(_, bytes)| bytes).sum());
+        self.sequences[place as usize] = connection.commands.answers.next_sequence();
         cx.out.tasks.extend(connection.take_paused_task().map(TaskEvent::Orphaned));
         cx.shared.connection_count.fetch_sub(1, Ordering::Relaxed);
         cx.counters.connections.fetch_sub(1, Ordering::Relaxed);
-        cx.shared.remove_client(connection.session.info.id);
+        cx.shared.remove_client(connection.client.session.info.id);
     }
 
     /// The socket of a client has an event. `is_read_closed`: all that the client will ever send has arrived.
     pub fn on_event(&mut self, cx: &mut Context<'_>, place: u32, is_read_closed: bool) {
         if let Some(connection) = self.connections.get_mut(place as usize) {
             connection.on_event(is_read_closed);
-            connection.mark_paused(cx.now, cx.pause.current());
+            if let Some(pause) = cx.polls.pause() {
+                connection.commands.on_pause(cx.now, pause, false);
+            }
             self.dispatcher.serve(cx, connection);
         }
     }
 
-    /// Tells shards and tasks that nobody waits for the commands of this client. A client that has only shut down its own
-    /// side of the connection looks the same, so it is still answered.
-    pub fn hang_up(&mut self, cx: &mut Context<'_>, place: u32, now: Now) {
-        let found = self.connections.get_mut(place as usize);
-        let Some(connection) = found.filter(|connection| connection.has_work()) else { return };
-        let disconnect = connection.disconnect.get_or_insert_with(|| cx.recent_writes.disconnect(place, now));
-        let disconnect = disconnect.clone();
-        if connection.pipeline.count() == 0 {
-            return;
-        }
-        let (first, next) = (connection.pipeline.first_sequence(), connection.pipeline.next_sequence());
-        let command = |sequence| Waiter::Client { connection: place, sequence };
-        if first < next {
-            cx.hang_up(command(first), command(next - 1));
-        } else {
-            // The sequences have wrapped around.
-            cx.hang_up(command(first), command(u32::MAX));
-            cx.hang_up(command(0), command(next));
-        }
-        if connection.has_task() {
-            cx.out.tasks.push_back(TaskEvent::HangUp { connection: place, disconnect });
+    /// The client has closed the connection, or its own side of it.
+    pub fn hang_up(&mut self, cx: &mut Context<'_>, place: u32) {
+        if let Some(connection) = self.connections.get_mut(place as usize).filter(|it| it.has_work()) {
+            connection.drive(cx, |commands, driver| commands.hang_up(driver));
         }
     }
 
     /// Asks the system whether a client is still there, after a pause of this thread.
     pub fn presence_of(&self, place: u32) -> Presence {
-        self.connections.get(place as usize).map_or(Presence::Gone, |connection| connection.presence(true))
+        self.connections.get(place as usize).map_or(Presence::Gone, |connection| connection.presence())
     }
 
     /// How many connections may continue now. If the turn has had its commands, they wait for the next one.
@@ -244,7 +217,7 @@ impl Clients {
     pub fn serve_next(&mut self, cx: &mut Context<'_>) {
         let place = self.dispatcher.ready.pop();
         if let Some(connection) = place.and_then(|place| self.connections.get_mut(place as usize)) {
-            self.dispatcher.start_deferred(cx, connection);
+            connection.drive(cx, |commands, driver| commands.start_deferred(driver));
             self.dispatcher.serve(cx, connection);
         }
     }
@@ -253,86 +226,48 @@ impl Clients {
     #[inline]
     pub fn on_reply(&mut self, cx: &mut Context<'_>, place: u32, sequence: u32, reply: &Reply) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return cx.count_reply(reply) };
-        if let Some(batch) = connection.pipeline.lanes.take_batch(sequence) {
-            batches::end(cx, connection, batch, reply, &mut self.dispatcher.answered);
-            return self.dispatcher.after_answer(connection);
-        }
-        if let Reply::Refused(Refusal::AnswerTooLarge(bytes)) = reply
-            && connection.repeat_with_room(sequence, *bytes)
-        {
+        if !connection.drive(cx, |commands, driver| commands.on_reply(driver, sequence, reply)) {
             return self.dispatcher.dirty.add(place);
         }
-        if is_unacknowledged(reply) {
-            connection.note_failure(sequence);
-        }
-        let (moment, bytes) = (cx.moment(), reply_bytes(reply));
-        if !connection.has_room(bytes) {
-            // A write that returns a value tells the size as well.
-            let read_bytes = (matches!(reply, Reply::Read(_)) || bytes > 0).then_some(bytes);
-            let waiter = Waiter::Client { connection: place, sequence };
-            cx.end_read(waiter, &mut connection.read_size, read_bytes);
-            if !connection.admit(sequence, reply, moment) {
-                return self.dispatcher.dirty.add(place);
-            }
-        }
-        let (stats, view) = (&cx.shared.stats, cx.view.as_deref());
-        connection.pipeline.answer(sequence, bytes, stats, &mut self.dispatcher.answered, |answer, out| {
-            if let Some(answer) = answer {
-                answer.encode(reply, moment, view, out);
-            }
-        });
-        connection.pipeline.lanes.on_answered(sequence);
-        if connection.pipeline.has_combined() {
-            for later in connection.pipeline.take_combined(sequence) {
-                connection.pipeline.answer(later, 0, stats, &mut self.dispatcher.answered, |answer, out| {
-                    answer.into_iter().for_each(|answer| answer.encode(reply, moment, view, out));
-                });
-            }
-        }
         self.dispatcher.after_answer(connection);
-        if connection.pipeline.has_large() {
-            let bytes = connection.pipeline.take_large(Some(sequence));
-            self.end_large(cx.now.mono, bytes);
+        if let Some(at) = connection.client.large.iter().position(|(of, _)| *of == sequence) {
+            let (_, bytes) = connection.client.large.swap_remove(at);
+            self.end_large(cx, bytes);
         }
-        cx.count_reply(reply);
     }
 
-    /// The large reply to a read was dropped on its way here. The read is repeated in its turn.
+    /// The large reply to a read was dropped on its way here.
     pub fn on_dropped_reply(&mut self, cx: &mut Context<'_>, place: u32, sequence: u32, bytes: usize) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return };
-        connection.pipeline.end_deferral(sequence);
-        cx.end_read(Waiter::Client { connection: place, sequence }, &mut connection.read_size, Some(bytes));
-        connection.defer_read(sequence, 0);
+        connection.drive(cx, |commands, driver| commands.on_dropped_reply(driver, sequence, bytes));
         self.dispatcher.dirty.add(place);
     }
 
     /// The connection whose command of that sequence is in flight, if it is still there.
     pub fn waiting_for(&mut self, place: u32, sequence: u32) -> Option<&mut Connection> {
-        self.connections.get_mut(place as usize).map(Box::as_mut).filter(|found| found.pipeline.has(sequence))
+        self.connections
+            .get_mut(place as usize)
+            .map(Box::as_mut)
+            .filter(|found| found.commands.answers.has(sequence))
     }
 
     /// Answers a command with the result of its task.
-    pub fn end_task(&mut self, cx: &Context<'_>, place: u32, sequence: u32, task: &mut Task) {
+    pub fn end_task(&mut self, cx: &mut Context<'_>, place: u32, sequence: u32, running: &mut RunningTask) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return };
-        let (stats, view) = (&cx.shared.stats, cx.view.as_deref());
-        if task.has_failed() {
-            connection.note_failure(sequence);
-        }
-        let (bytes, answered) = (task.answer_bytes(), &mut self.dispatcher.answered);
-        if connection.pipeline.answer(sequence, bytes, stats, answered, |_, out| task.encode(view, out)) {
+        if connection.drive(cx, |commands, driver| commands.end_task(driver, sequence, running)) {
+            let task = &mut running.task;
             if let Some(blocking) = task.blocking() {
                 // Its wait does not make it a slow command.
-                if let Some(timing) = answered.pop() {
+                if let Some(timing) = cx.answered.pop() {
                     cx.counters.count_answer(&timing, Micros(0));
                 }
                 if blocking.closes() {
                     connection.close();
                 }
             }
-            connection.end_task();
-            connection.pipeline.lanes.on_answered(sequence);
+            connection.set_gathered(connection.client.session.multi.answer_bytes());
             if task.is_subscribing {
-                connection.session.end_subscribing(task.has_run());
+                connection.client.session.end_subscribing(task.has_run());
                 self.dispatcher.deliver(cx, connection);
             }
             self.dispatcher.after_answer(connection);
@@ -340,34 +275,37 @@ impl Clients {
     }
 
     /// Answers a command with what the admin thread has done for it.
-    pub fn end_admin_call(&mut self, cx: &Context<'_>, caller: Caller, done: AdminCallDone) {
+    pub fn end_admin_call(&mut self, cx: &mut Context<'_>, caller: Caller, done: AdminCallDone) {
         let Some(connection) = find(&mut self.connections, caller.address.place, caller.address.id) else {
             return;
         };
         let (mut timing, sequence) =
-            (connection.timing(caller.since, None), connection.pipeline.next_sequence());
-        connection.pipeline.plan(&mut connection.session, &cx.shared.stats, |session, out| {
+            (connection.client.timing(caller.since, None), connection.commands.answers.next_sequence());
+        connection.plan(&cx.shared.stats, |session, out| {
             let begin = out.position();
             let what = done.answer(session, cx, out);
             timing.is_error = out.error_at(begin).is_some();
             ((), what)
         });
         self.dispatcher.held.on_planned(cx, connection, sequence);
-        self.dispatcher.answered.push(timing);
+        cx.answered.push(timing);
         connection.unblock();
         self.dispatcher.after_answer(connection);
     }
 
     #[cold]
-    fn end_large(&mut self, now: Micros, bytes: usize) {
-        if bytes > 0 && self.dispatcher.large.end(now, bytes) {
-            self.admit_large();
+    fn end_large(&mut self, cx: &mut Context<'_>, bytes: usize) {
+        if bytes > 0 && cx.large.end(cx.now.mono, bytes) {
+            self.admit_large(cx);
         }
     }
 
-    fn admit_large(&mut self) {
-        let bytes_of = |place| self.connections.get(place as usize)?.deferred_large_bytes();
-        self.dispatcher.large.admit(&mut self.dispatcher.ready, bytes_of);
+    fn admit_large(&mut self, cx: &mut Context<'_>) {
+        let bytes_of = |place| match self.connections.get(place as usize)?.commands.deferred_route()? {
+            Route::Ask { op, .. } => Some(large_bytes(op)),
+            Route::Run(_) => None,
+        };
+        cx.large.admit(&mut self.dispatcher.ready, bytes_of);
     }
 
     /// A connection that was to wait `until` then after a write goes on.
@@ -397,7 +335,7 @@ impl Clients {
     #[cold]
     pub fn resume(&mut self, cx: &mut Context<'_>, place: u32) {
         let Some(connection) = self.connections.get_mut(place as usize) else { return };
-        requests::request_deferred_reads(cx, connection);
+        connection.drive(cx, |commands, driver| commands.resume_reads(driver));
         self.dispatcher.deliver(cx, connection);
         if connection.may_continue() {
             self.dispatcher.ready.add(place);
@@ -458,8 +396,8 @@ impl Clients {
             return;
         }
         for (_, connection) in &mut self.connections {
-            let is_late =
-                connection.session.login().is_none() && connection.session.info.since.elapsed() >= timeout;
+            let is_late = connection.client.session.login().is_none()
+                && connection.client.session.info.since.elapsed() >= timeout;
             if is_late && !matches!(connection.blocked(), Blocked::Start) {
                 self.dispatcher.abort(connection);
             }
@@ -478,7 +416,7 @@ impl Clients {
             if connection.is_distrusted() {
                 let line = format!(
                     "client {} is disconnected: its certificate is no longer trusted",
-                    connection.session.info.addr.ip()
+                    connection.client.session.info.addr.ip()
                 );
                 cx.shared.settings.access.log_refusal(line);
                 self.dispatcher.abort(connection);
@@ -493,12 +431,14 @@ impl Clients {
             return;
         }
         for (place, connection) in &mut self.connections {
-            let before = connection.session.login().cloned();
-            if !connection.session.refresh(&cx.shared.settings.access) {
+            let before = connection.client.session.login().cloned();
+            if !connection.client.session.refresh(&cx.shared.settings.access) {
                 connection.close();
                 self.dispatcher.dirty.add(place as u32);
             }
-            if connection.session.is_restricted() && connection.session.login() != before.as_ref() {
+            if connection.client.session.is_restricted()
+                && connection.client.session.login() != before.as_ref()
+            {
                 cx.out
                     .tasks
                     .push_back(TaskEvent::Interrupt { connection: place as u32, why: Interruption::Close });
@@ -507,13 +447,13 @@ impl Clients {
     }
 
     /// Counts the times of the commands that this turn has answered, with one reading of the clock for all.
-    pub fn count_times(&mut self, cx: &Context<'_>) {
-        if self.dispatcher.answered.is_empty() {
+    pub fn count_times(&mut self, cx: &mut Context<'_>) {
+        if cx.answered.is_empty() {
             return;
         }
         let (now, settings) = (cx.shared.clock.now(), &cx.shared.settings);
         let (times, slow_time) = (&cx.counters.request_times, settings.tuning.slow_time());
-        for timing in &self.dispatcher.answered {
+        for timing in &cx.answered {
             let time = now.mono.since(timing.since);
             cx.counters.count_answer(timing, time);
             if let Some(family) = timing.family {
@@ -522,28 +462,28 @@ impl Clients {
             if time >= slow_time
                 && let Some(connection) = self.connections.get(timing.place as usize)
             {
-                let client = connection.session.info.clone();
+                let client = connection.client.session.info.clone();
                 let command = SlowCommand { at: now.wall, time, summary: timing.summary, client };
                 settings.slow_log.add(command, settings.tuning.get().slow_count_max);
             }
         }
-        self.sampler.choose(now.mono, &self.dispatcher.answered, |timing, weight| {
+        self.sampler.choose(now.mono, &cx.answered, |timing, weight| {
             if let Some(connection) = self.connections.get(timing.place as usize) {
-                cx.shared.hot_keys.add(now.mono, connection.session.keyspace, &timing.summary, weight);
+                cx.shared.hot_keys.add(now.mono, connection.client.session.keyspace, &timing.summary, weight);
             }
         });
-        self.dispatcher.answered.clear();
+        cx.answered.clear();
     }
 
     /// Writes the answers of this turn, removes the connections that are over, and gives back memory.
     pub fn flush(&mut self, cx: &mut Context<'_>) {
         while let Some(place) = self.dispatcher.dirty.pop() {
             let Some(connection) = self.connections.get_mut(place as usize) else { continue };
-            if connection.session.tracking.is_some() {
+            if connection.client.session.tracking.is_some() {
                 invalidations::deliver(cx, connection);
             }
             connection.flush();
-            let (received, sent) = connection.session.info.note_traffic(connection.moved_bytes());
+            let (received, sent) = connection.client.session.info.note_traffic(connection.moved_bytes());
             bump(&cx.counters.received_bytes, received);
             bump(&cx.counters.sent_bytes, sent);
             if connection.is_over() {
@@ -568,14 +508,12 @@ impl Clients {
 
     /// Whether a step is in flight that may have messages.
     pub fn may_publish(&self) -> bool {
-        self.connections
-            .iter()
-            .any(|(_, each)| each.pipeline.lanes.has_batch() && each.pipeline.may_publish())
+        self.connections.iter().any(|(_, each)| each.commands.awaits_messages())
     }
 
     /// The node stops: answers each command in flight with what is known of it.
-    pub fn abandon(&mut self, cx: &Context<'_>) {
-        self.connections.iter_mut().for_each(|(_, connection)| connection.abandon(&cx.shared.stats));
+    pub fn abandon(&mut self, cx: &mut Context<'_>) {
+        self.connections.iter_mut().for_each(|(_, connection)| connection.abandon(cx));
     }
 }
 

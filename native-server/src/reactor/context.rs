@@ -1,21 +1,21 @@
 //! What all parts of a data thread need: the time, the view, the node, and an outbox for what they have for each other.
 //!
-//! Only the thread sets the time, the view and the pause. Any part may add to the outbox; the thread routes its content.
+//! Only the thread sets the view and the polls. Any part may add to the outbox; the thread routes its content.
 
-use super::disconnect::{Disconnect, RecentWrites};
 use super::ids::{Waiter, pack};
-use super::large::transfer_time;
+use super::large::{LargeWrites, transfer_time};
 use super::notices::ThreadNotices;
-use super::pause::PauseDetector;
 use super::publishing::Publishing;
 use super::read_turns::{ReadSize, ReadTurns};
 use super::shared::{Shared, ThreadCounters, bump};
 use super::shared_shard::ShardMail;
+use super::stats::Timing;
 use super::throttled::Throttled;
 use crate::command::{Interruption, Moment, Task};
 use kvorum_core::base::{KeyspaceId, Micros, Now};
+use kvorum_core::command::connection::{Origin, Polls, RunningTask};
 use kvorum_core::control::Input as ControlInput;
-use kvorum_core::data::{Input, Op, Presence, Refusal, Reply, Request, RequestId};
+use kvorum_core::data::{Input, Op, Presence, Refusal, Reply, Request, RequestId, Since};
 use kvorum_core::node::shard_of;
 use kvorum_core::ring::ClusterView;
 use mio::Poll;
@@ -32,16 +32,19 @@ pub struct Context<'a> {
     pub thread: usize,
     pub counters: &'a ThreadCounters,
     pub poll: Poll,
-    /// When this turn began.
+    /// The last reading of the clock.
     pub now: Now,
+    /// A client's socket was read since then.
+    pub is_now_stale: bool,
     /// `None` until the node is a member.
     pub view: Option<Arc<ClusterView>>,
     pub view_version: u64,
-    pub pause: PauseDetector,
+    pub polls: Polls,
     pub out: Outbox,
-    /// Connections and tasks both record their writes here.
-    pub recent_writes: RecentWrites,
-    /// They also share one limit for reads that may be large.
+    /// The commands that were answered in this turn.
+    pub answered: Vec<Timing>,
+    pub large: LargeWrites,
+    /// Connections and tasks share one limit for reads that may be large.
     pub read_turns: ReadTurns,
     /// And both wait here after a write while shards are behind.
     pub throttled: Throttled,
@@ -80,26 +83,15 @@ impl ShardQueue {
 /// What a connection has for the tasks.
 pub enum TaskEvent {
     /// Start the task of a command.
-    Start { task: Box<Task>, connection: u32, sequence: u32, origin: TaskOrigin },
+    Start { task: RunningTask, connection: u32, sequence: u32, read_size: ReadSize },
     /// The client of this connection has hung up.
-    HangUp { connection: u32, disconnect: Arc<Disconnect> },
+    HangUp { connection: u32, since: Since },
     /// If the task of this connection is a blocking command, it is to end.
     Interrupt { connection: u32, why: Interruption },
     /// The task at this place may have room for its answer now.
     Resume(u32),
     /// The task at this place waited for room, and its connection is gone.
     Orphaned(u32),
-}
-
-/// What a task inherits from its connection.
-#[derive(Default)]
-pub struct TaskOrigin {
-    /// Since when its command may have waited unread, on the wall clock.
-    pub since: Option<Micros>,
-    /// What was known of its client when the task began.
-    pub presence: Presence,
-    pub disconnect: Option<Arc<Disconnect>>,
-    pub read_size: ReadSize,
 }
 
 impl Outbox {
@@ -119,11 +111,13 @@ impl<'a> Context<'a> {
             counters: &shared.counters[thread],
             poll,
             now: shared.clock.now(),
+            is_now_stale: false,
             view: None,
             view_version: 0,
-            pause: PauseDetector::default(),
+            polls: Polls::default(),
             out: Outbox::default(),
-            recent_writes: RecentWrites::default(),
+            answered: Vec::new(),
+            large: LargeWrites::default(),
             read_turns: ReadTurns::default(),
             throttled: Throttled::default(),
             publishing: Publishing::default(),
@@ -133,14 +127,33 @@ impl<'a> Context<'a> {
         }
     }
 
+    /// Reads the clock if input was read since the last time, so that no command runs at a time before it was sent.
+    #[inline]
+    pub fn refresh_now(&mut self) {
+        if std::mem::take(&mut self.is_now_stale) {
+            self.now = self.shared.clock.now();
+        }
+    }
+
+    /// Reads the clock before shards get their input. After a pause, this marks the requests that have waited
+    /// through it. `presence_of` asks the socket of a request's client whether that is still there.
+    pub fn read_clock(&mut self, presence_of: impl Fn(RequestId) -> Presence) {
+        (self.now, self.is_now_stale) = (self.shared.clock.now(), false);
+        if let Some(pause) = self.polls.check_within_turn(self.now) {
+            for (id, request) in self.out.shards.iter_mut().flat_map(|queue| &mut queue.requests) {
+                pause.mark(request, self.now, presence_of(*id));
+            }
+        }
+    }
+
     /// Queues a request for its shard.
     #[inline(always)] // Saves copies of the request.
     pub fn request(
         &mut self,
         waiter: Waiter,
-        (keyspace, op): (KeyspaceId, Op),
-        since: Option<Micros>,
-        presence: Presence,
+        keyspace: KeyspaceId,
+        op: Op,
+        Origin { since, presence }: Origin,
     ) {
         let timeout = self.shared.settings.tuning.request_time() + transfer_time(&op);
         let request = Request { since, presence, ..Request::new(keyspace, self.now.mono, timeout, op) };
@@ -151,10 +164,9 @@ impl<'a> Context<'a> {
         self.out.shards[shard].requests.push((pack(self.thread, waiter), request));
     }
 
-    /// Queues a read that was deferred. It counts in `read_turns` until [`Context::end_read`].
-    pub fn request_deferred(&mut self, waiter: Waiter, read: (KeyspaceId, Op), size: ReadSize) {
+    /// A read that was deferred counts in `read_turns` from now until [`Context::end_read`].
+    pub fn begin_read(&mut self, waiter: Waiter, size: ReadSize) {
         self.read_turns.begin(self.now.mono, pack(self.thread, waiter), size);
-        self.request(waiter, read, None, Presence::Connected);
     }
 
     /// Ends the turn of a read, if it had one, and updates the size that is expected of the next.

@@ -3,11 +3,10 @@
 
 use super::work_list::WorkList;
 use kvorum_core::base::Micros;
+use kvorum_core::command::connection::large_bytes;
 use kvorum_core::data::Op;
 use std::collections::VecDeque;
 
-/// Values from here on are large.
-const LARGE_BYTES: usize = 1 << 20;
 /// Most bytes of large values that clients of one thread have under way. One is always let through.
 const UNDER_WAY_MAX: usize = 8 << 20;
 /// Extra timeout of a request for each mebibyte of its value.
@@ -29,13 +28,6 @@ pub struct LargeWrites {
     backoff_until: Option<Micros>,
     /// Connections whose next command waits for its turn, in order.
     waiting: VecDeque<u32>,
-}
-
-/// Bytes of the value that a request writes, if it is a large one; else 0.
-#[inline]
-pub fn large_bytes(op: &Op) -> usize {
-    let bytes = op.carried_bytes();
-    if bytes >= LARGE_BYTES { bytes } else { 0 }
 }
 
 /// The extra timeout of a request for the size of its value.

@@ -75,7 +75,7 @@ impl Listeners {
             let mail = match tls {
                 Ok(tls) if port == Port::Peers => Mail::Peer(Stream::new(tcp, tls), address),
                 Ok(tls) if port == Port::Sentinel => Mail::SentinelClient(Stream::new(tcp, tls), address),
-                Ok(tls) => Mail::Client(Stream::new(tcp, tls), address, cx.pause.current()),
+                Ok(tls) => Mail::Client(Stream::new(tcp, tls), address, cx.polls.pause()),
                 Err(error) => {
                     tracing::warn!("{who} {address} refused: {error}");
                     continue;

@@ -1,13 +1,13 @@
 //! The mailbox of a data thread, through which all other threads send it work. Sending wakes the thread.
 
-use super::pause::PausedSince;
 use super::transit::LargeReply;
-use super::unanswered::NOT_BEGUN;
 use crate::command::{AdminCall, AdminCallDone, Interruption};
 use crate::host::stream::Stream;
 use crate::shared::access::Login;
 use crate::shared::recipient::Address;
 use kvorum_core::base::{KeyspaceId, Now};
+use kvorum_core::command::NOT_BEGUN;
+use kvorum_core::command::connection::Pause;
 use kvorum_core::data::{Op, Reply, RequestId};
 use mio::Waker;
 use std::net::SocketAddr;
@@ -62,7 +62,7 @@ pub enum Mail {
     /// The budget has given room to the connection at this place.
     Room(u32),
     /// A client has come, and may have waited.
-    Client(Stream, SocketAddr, Option<PausedSince>),
+    Client(Stream, SocketAddr, Option<Pause>),
     /// A new connection to the Sentinel port.
     SentinelClient(Stream, SocketAddr),
     /// A console of the admin port, which has logged in there.

@@ -7,8 +7,7 @@
 
 use crate::shared::budget::SHARE_BYTES;
 use kvorum_core::base::Micros;
-use kvorum_core::data::{Reply, RequestId};
-use kvorum_core::value::Response;
+use kvorum_core::data::RequestId;
 use std::collections::{HashSet, VecDeque};
 
 /// No read begins while replies of so many bytes are expected. A link between nodes holds as much.
@@ -47,12 +46,6 @@ impl Default for ReadSize {
     fn default() -> ReadSize {
         ReadSize::UNKNOWN
     }
-}
-
-/// Whether a reply shows how large the values or elements of its client are.
-pub fn tells_size(reply: &Reply) -> bool {
-    matches!(reply, Reply::Read(_))
-        || matches!(reply.response(), Some(Response::Null | Response::Value(_) | Response::Items(_)))
 }
 
 /// Who waits for a turn.

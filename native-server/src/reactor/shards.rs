@@ -17,7 +17,7 @@ use crate::shared::feed::event_classes;
 use crate::shared::recipient::Address;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::data::{
-    Input, Output, Priority, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input,
+    Input, Output, Presence, Priority, Reply, RequestId, Work, WorkDone, wanted_by, wanted_by_input,
 };
 use kvorum_core::message::{DataMessage, PeerMessage};
 use kvorum_core::node::told;
@@ -36,6 +36,8 @@ const MISSES_MAX: usize = 32;
 
 /// Takes the outputs that are encoded while the shard is locked. They are large, so the outbox would cost a copy.
 pub trait Outputs {
+    /// Whether the client of a request is still there.
+    fn presence_of(&self, id: RequestId) -> Presence;
     /// A reply for a connection of this thread.
     fn reply(&mut self, cx: &mut Context<'_>, connection: u32, sequence: u32, reply: &Reply);
     fn send(&mut self, cx: &Context<'_>, to: MemberId, message: &PeerMessage);
@@ -115,9 +117,15 @@ struct ShardTurn<'t, 'a, O> {
 impl<O: Outputs> ShardTurn<'_, '_, O> {
     /// Gives a shard its inbox, what this thread has for it, and its timer.
     fn feed(&mut self, index: usize, shard: &SharedShard, driver: &mut ShardDriver) {
-        let (now, mut mail) = (self.cx.now, std::mem::take(&mut self.shards.spare_mail));
+        let mut mail = std::mem::take(&mut self.shards.spare_mail);
         driver.shard.set_transaction_time(self.cx.shared.settings.tuning.transaction_time());
         shard.take(&mut mail);
+        // Other threads may have read their input after this one has read the clock.
+        if mail.iter().any(|it| matches!(it, ShardMail::Input(Input::Request { .. } | Input::Message { .. })))
+        {
+            self.cx.read_clock(|id| self.outputs.presence_of(id));
+        }
+        let now = self.cx.now;
         if self.cx.shared.settings.channels.feed.is_wanted(event_classes(self.cx.view.as_ref())) {
             driver.shard.want_feed(now);
         }

@@ -1,11 +1,11 @@
 //! Statistics for `INFO`: the calls of each command, errors by code, and how many commands run a second. Also the
 //! kinds of requests whose times are counted apart.
 
-use super::connection::Timing;
 use super::shared::{Shared, ThreadCounters, bump};
-use crate::command::{CommandStats, Row};
+use crate::command::{CommandStats, Row, Summary};
 use crate::host::resp::Replies;
 use kvorum_core::base::Micros;
+use kvorum_core::command::connection::Label;
 use kvorum_core::data::Op;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,6 +18,32 @@ const SAMPLE_SPAN: Micros = Micros::from_millis(1_600);
 /// Most error codes that are counted apart, as in Redis, and the longest of them.
 const CODES_MAX: usize = 128;
 const CODE_BYTES_MAX: usize = 32;
+
+/// What is needed to count the time of a command, and to put it into the slow log.
+#[derive(Debug, Clone, Copy)]
+pub struct Timing {
+    /// When it was read.
+    pub since: Micros,
+    /// `None` if no shard was asked.
+    pub family: Option<Family>,
+    /// The place of its connection.
+    pub place: u32,
+    pub summary: Summary,
+    pub row: Option<Row>,
+    /// Its answer came later, and was an error.
+    pub is_error: bool,
+}
+
+impl Label for Timing {
+    #[inline]
+    fn has_key(&self, key: &[u8]) -> bool {
+        self.summary.has_key(key)
+    }
+
+    fn key(&self) -> Option<&[u8]> {
+        self.summary.first_argument()
+    }
+}
 
 /// Kinds of requests that have a histogram of their own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -139,7 +165,7 @@ impl Stats {
     }
     /// Counts an error of that code. Scripts choose their own codes: those that are no plain word, or too many, count as `ERR`.
     #[cold]
-    fn error(&self, code: &str) {
+    pub fn error(&self, code: &str) {
         let mut errors = locked(&self.errors);
         let is_word = (1..=CODE_BYTES_MAX).contains(&code.len())
             && code.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');

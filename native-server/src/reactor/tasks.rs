@@ -9,18 +9,18 @@ mod requests;
 mod running;
 
 use super::clients::Clients;
-use super::connection::{Connection, Effect};
-use super::context::{Context, TaskEvent, TaskOrigin};
-use super::disconnect::Disconnect;
+use super::connection::Connection;
+use super::context::{Context, TaskEvent};
 use super::ids::{NUMBER_MAX, TASK_COUNT_MAX, Waiter, next_generation, pack};
 use super::mailbox::Calls;
-use super::read_turns::{ReadSize, Reader, tells_size};
-use super::transit::is_repeatable;
+use super::read_turns::{ReadSize, Reader};
 use super::work_list::WorkList;
 use super::workers::{Job, Workers};
 use crate::command::{Interruption, Task, reply_bytes};
-use kvorum_core::base::{Micros, hash_key};
-use kvorum_core::data::{Op, Presence, Refusal, Reply};
+use kvorum_core::base::Micros;
+use kvorum_core::command::connection::{KeyAccess, Origin};
+use kvorum_core::command::{is_repeatable, tells_size};
+use kvorum_core::data::{Op, Presence, Refusal, Reply, Since};
 use requests::TaskRequests;
 use running::Running;
 use slab::Slab;
@@ -63,11 +63,9 @@ struct Turn {
 struct Entry {
     running: Running,
     generation: u16,
-    origin: TaskOrigin,
+    read_size: ReadSize,
     request_count: u32,
     requests: TaskRequests,
-    /// Shards were told that nobody waits for the requests of this generation.
-    is_hung_up: bool,
     /// Tells a worker that its client has hung up.
     is_abandoned: Option<Arc<AtomicBool>>,
     /// It has written while shards were behind, and neither goes on nor ends before then.
@@ -124,67 +122,55 @@ impl Tasks {
 
     pub fn on_event(&mut self, cx: &mut Context<'_>, clients: &mut Clients, event: TaskEvent) {
         match event {
-            TaskEvent::Start { mut task, connection, sequence, mut origin } => {
-                if let Some(blocking) = task.blocking() {
-                    if self.is_stopping || origin.presence == Presence::Gone {
-                        blocking.interrupt(Interruption::Close);
-                    }
-                    // Its client waits for as long as it takes, so none of its requests is stale.
-                    origin = TaskOrigin { since: None, disconnect: None, ..origin };
+            TaskEvent::Start { task: mut running, connection, sequence, read_size } => {
+                if let Some(blocking) = running.task.blocking().filter(|_| self.is_stopping) {
+                    blocking.interrupt(Interruption::Close);
                 }
                 self.latest.resize(self.latest.len().max(connection as usize + 1), 0);
                 self.latest[connection as usize] = self.entries.vacant_key() as u32;
-                self.start(cx, clients, Running::Command { task, connection, sequence }, origin);
+                self.start(cx, clients, Running::Command { running, connection, sequence }, read_size);
             }
-            TaskEvent::HangUp { connection, disconnect } => {
-                if !self.interrupt(cx, clients, connection, Interruption::Close) {
-                    self.hang_up(cx, connection, &disconnect);
-                }
-            }
-            TaskEvent::Interrupt { connection, why } => _ = self.interrupt(cx, clients, connection, why),
+            TaskEvent::HangUp { connection, since } => self.hang_up(cx, clients, connection, since),
+            TaskEvent::Interrupt { connection, why } => self.interrupt(cx, clients, connection, why),
             TaskEvent::Resume(place) => self.pull(cx, clients, place),
             TaskEvent::Orphaned(place) => self.yielded.add(place),
         }
     }
 
     pub fn start_calls(&mut self, cx: &mut Context<'_>, clients: &mut Clients, calls: Calls) {
-        self.start(cx, clients, Running::calls(calls), TaskOrigin::default());
+        self.start(cx, clients, Running::calls(calls), ReadSize::UNKNOWN);
     }
 
-    fn start(&mut self, cx: &mut Context<'_>, clients: &mut Clients, running: Running, origin: TaskOrigin) {
+    fn start(&mut self, cx: &mut Context<'_>, clients: &mut Clients, running: Running, read_size: ReadSize) {
         let place = self.entries.vacant_key();
         assert!(place < TASK_COUNT_MAX, "a connection runs one task, and there are fewer of those");
         self.generations.resize(self.generations.len().max(place + 1), 0);
         self.entries.insert(Entry {
             running,
             generation: next_generation(self.generations[place]),
-            origin,
+            read_size,
             request_count: 0,
             requests: TaskRequests::default(),
-            is_hung_up: false,
             is_abandoned: None,
             throttled_until: None,
         });
         self.pull(cx, clients, place as u32);
     }
 
-    /// Ends the blocking command of a connection. Returns false if it has none.
-    fn interrupt(
-        &mut self,
-        cx: &mut Context<'_>,
-        clients: &mut Clients,
-        client: u32,
-        why: Interruption,
-    ) -> bool {
-        let Some(&place) = self.latest.get(client as usize) else { return false };
-        let blocking = match self.entries.get_mut(place as usize).map(|entry| &mut entry.running) {
-            Some(Running::Command { task, connection, .. }) if *connection == client => task.blocking(),
-            _ => None,
-        };
-        let Some(blocking) = blocking else { return false };
-        blocking.interrupt(why);
-        self.pull(cx, clients, place);
-        true
+    /// Returns the task that a connection runs, with its place.
+    fn task_of(&mut self, client: u32) -> Option<(u32, &mut Entry)> {
+        let place = *self.latest.get(client as usize)?;
+        let is_its_task = self.connection_of(place) == Some(client);
+        is_its_task.then(|| (place, &mut self.entries[place as usize]))
+    }
+
+    /// Ends the blocking command of a connection, if it has one.
+    fn interrupt(&mut self, cx: &mut Context<'_>, clients: &mut Clients, client: u32, why: Interruption) {
+        let Some((place, entry)) = self.task_of(client) else { return };
+        if let Some(blocking) = entry.running.task().and_then(Task::blocking) {
+            blocking.interrupt(why);
+            self.pull(cx, clients, place);
+        }
     }
 
     /// The node stops: ends all blocking commands.
@@ -195,19 +181,14 @@ impl Tasks {
         }
     }
 
-    fn hang_up(&mut self, cx: &mut Context<'_>, client: u32, disconnect: &Arc<Disconnect>) {
-        for (place, entry) in &mut self.entries {
-            if let Running::Command { task, connection, .. } = &entry.running
-                && *connection == client
-            {
-                cx.hang_up(entry.waiter(place as u32, 0), entry.waiter(place as u32, NUMBER_MAX));
-                entry.is_abandoned.get_or_insert_default().store(true, Ordering::Relaxed);
-                if task.respects_newer() {
-                    (entry.origin.disconnect, entry.origin.presence) =
-                        (Some(disconnect.clone()), Presence::Gone);
-                    entry.is_hung_up = true;
-                }
-            }
+    fn hang_up(&mut self, cx: &mut Context<'_>, clients: &mut Clients, client: u32, since: Since) {
+        let Some((place, entry)) = self.task_of(client) else { return };
+        let Running::Command { running, .. } = &mut entry.running else { return };
+        if running.hang_up(since) {
+            cx.hang_up(entry.waiter(place, 0), entry.waiter(place, NUMBER_MAX));
+            entry.is_abandoned.get_or_insert_default().store(true, Ordering::Relaxed);
+        } else {
+            self.pull(cx, clients, place);
         }
     }
 
@@ -225,13 +206,13 @@ impl Tasks {
         let mut client = entry.client(clients);
         entry.set_time(cx);
         let stop = entry.request(cx, place, &mut client, &mut self.turn);
-        if let Some(client) = client {
+        if let Some(connection) = client {
             if let Some(blocking) = entry.running.task().and_then(Task::blocking) {
-                client.session.info.set_blocked(blocking.is_waiting());
+                connection.client.session.info.set_blocked(blocking.is_waiting());
             }
-            client.pipeline.set_gathered(entry.held_bytes());
-            client.read_size = entry.origin.read_size;
-            client.set_paused_task((stop == Stop::Paused).then_some(place));
+            connection.set_gathered(entry.held_bytes());
+            connection.client.read_size = entry.read_size;
+            connection.set_paused_task((stop == Stop::Paused).then_some(place));
         }
         match stop {
             Stop::Yields => self.yielded.add(place),
@@ -240,9 +221,9 @@ impl Tasks {
             Stop::Waits if entry.running.is_finished() => {
                 self.generations[place as usize] = entry.generation;
                 match self.entries.remove(place as usize).running {
-                    Running::Command { mut task, connection, sequence } => {
-                        cx.finish(&mut task);
-                        clients.end_task(cx, connection, sequence, &mut task);
+                    Running::Command { mut running, connection, sequence } => {
+                        cx.finish(&mut running.task);
+                        clients.end_task(cx, connection, sequence, &mut running);
                     }
                     Running::Calls { replies, done, .. } => done(replies),
                 }
@@ -276,7 +257,7 @@ impl Tasks {
             Ok(reply) => tells_size(reply).then(|| reply_bytes(reply)),
             Err(bytes) => Some(*bytes),
         };
-        cx.end_read(entry.waiter(place, index), &mut entry.origin.read_size, read_bytes);
+        cx.end_read(entry.waiter(place, index), &mut entry.read_size, read_bytes);
         let (moment, mut client) = (cx.moment(), entry.client(clients));
         entry.set_time(cx);
         let kept = match (entry.running.task(), &reply) {
@@ -287,7 +268,7 @@ impl Tasks {
         };
         match reply {
             _ if kept > 0 && client.is_none() => {
-                entry.running.on_reply(entry.requests.finish(index), Reply::Refused(GONE), moment);
+                entry.running.on_reply(entry.requests.finish(index), Reply::Refused(GONE), moment, &cx.polls);
             }
             Ok(reply) if kept == 0 || entry.make_room(&mut client, kept) => {
                 // The admin port then asks for less, and its client sees no error.
@@ -295,7 +276,7 @@ impl Tasks {
                 if !is_too_large || entry.running.task().is_some() {
                     cx.count_reply(&reply);
                 }
-                entry.running.on_reply(entry.requests.finish(index), reply, moment);
+                entry.running.on_reply(entry.requests.finish(index), reply, moment, &cx.polls);
             }
             _ => entry.requests.defer(index, kept),
         }
@@ -348,21 +329,15 @@ impl Entry {
             if !self.make_room(client, deferred.unwrap_or(0)) {
                 return Stop::Paused;
             }
-            let read_size = self.origin.read_size;
+            let read_size = self.read_size;
             let is_first = read_size == ReadSize::UNKNOWN && self.request_count == 1;
             if deferred == Some(0) && !cx.read_turns.may_begin(Reader::Task(place), is_first) {
                 return Stop::Waits;
             }
-            if let Some((index, read)) = self.requests.repeat() {
-                cx.request_deferred(self.waiter(place, index), read, read_size);
+            if let Some((index, (keyspace, op))) = self.requests.repeat() {
+                cx.begin_read(self.waiter(place, index), read_size);
+                cx.request(self.waiter(place, index), keyspace, op, Origin::FRESH);
                 continue;
-            }
-            if self.is_hung_up {
-                // The requests after a hang-up get a new generation and a `since`, once the earlier ones are answered.
-                if !self.running.is_finished() {
-                    return Stop::Waits;
-                }
-                (self.generation, self.is_hung_up) = (next_generation(self.generation), false);
             }
             if turn.work >= TURN_WORK_MAX {
                 return Stop::Yields;
@@ -373,9 +348,9 @@ impl Entry {
             }
             let job = self.running.task().filter(|_| is_script_due).and_then(|task| task.job());
             let script_began = is_script_due.then(Instant::now);
-            let next = self.running.pull();
+            let next = self.running.pull(cx.now);
             turn.script_time += script_began.map_or(Duration::ZERO, |began| began.elapsed());
-            let Some((number, op)) = next else {
+            let Some((ticket, op, origin)) = next else {
                 match self.running.task().is_some_and(|task| task.can_continue()) {
                     true => continue,
                     false => return Stop::Waits,
@@ -384,27 +359,21 @@ impl Entry {
             turn.work += work_of(&op, self.request_count);
             self.request_count = self.request_count.saturating_add(1);
             let keyspace = self.running.keyspace();
-            let since = self.origin.since.or_else(|| Some(self.origin.disconnect.as_ref()?.since(&op)));
-            if let (Running::Command { connection, .. }, true, Some(key)) =
-                (&self.running, Effect::of(&op).writes(), op.key())
-            {
-                cx.recent_writes.add(*connection, hash_key(key) as u32);
-            }
-            if cx.throttled.is_on() && Effect::of(&op).writes() {
+            if cx.throttled.is_on() && KeyAccess::of(&op).writes {
                 self.throttled_until = cx.throttled.book(cx.shared, cx.now.mono, Reader::Task(place), &op);
             }
-            let index = self.requests.add(number, keyspace, &op);
+            let index = self.requests.add(ticket, keyspace, &op);
             if let Some(job) = job {
                 let (id, is_abandoned) = (
                     pack(cx.thread, self.waiter(place, index)),
                     self.is_abandoned.get_or_insert_default().clone(),
                 );
-                is_abandoned.fetch_or(self.origin.disconnect.is_some(), Ordering::Relaxed);
+                is_abandoned.fetch_or(origin.presence == Presence::Gone, Ordering::Relaxed);
                 Workers::submit(cx.shared, Job::Local { job, id, came: cx.now.mono, is_abandoned });
             } else if read_size.may_be_large() && matches!(op, Op::Get { .. }) {
                 self.requests.defer(index, 0);
             } else {
-                cx.request(self.waiter(place, index), (keyspace, op), since, self.origin.presence);
+                cx.request(self.waiter(place, index), keyspace, op, origin);
             }
         }
     }
@@ -418,7 +387,7 @@ impl Entry {
     fn make_room(&mut self, client: &mut Option<&mut Connection>, bytes: usize) -> bool {
         let Some(client) = client else { return true };
         let held = self.held_bytes();
-        client.pipeline.set_gathered(held);
+        client.set_gathered(held);
         // A task that holds nothing must not wait for earlier answers: it may be one that only writes.
         held + bytes == 0 || client.make_room(bytes, true)
     }
@@ -437,7 +406,7 @@ fn work_of(op: &Op, request_count: u32) -> u32 {
     match op {
         Op::Scan { limit, .. } => *limit,
         _ if request_count < FREE_REQUEST_COUNT => 0,
-        _ if Effect::of(op).writes() => 16,
+        _ if KeyAccess::of(op).writes => 16,
         _ => 2,
     }
 }

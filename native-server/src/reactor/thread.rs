@@ -12,7 +12,6 @@ use super::failover::Failover;
 use super::ids::{Port, Source, Waiter, waiter_of};
 use super::listeners::Listeners;
 use super::mailbox::{ControlStart, Mail};
-use super::pause::SLEEP_MAX;
 use super::peers::Peers;
 use super::read_turns::Reader;
 use super::shards::{Outputs, Shards};
@@ -20,6 +19,7 @@ use super::shared::{Shared, Stage, bump};
 use super::tasks::Tasks;
 use crate::peer::Greeting;
 use kvorum_core::base::{MemberId, Micros};
+use kvorum_core::command::connection::SLEEP_MAX;
 use kvorum_core::data::{Input, Presence, Reply, RequestId};
 use kvorum_core::message::PeerMessage;
 use kvorum_core::node::Wanted;
@@ -37,7 +37,7 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
 const LOGIN_CHECK_EVERY: Micros = Micros::from_secs(1);
 /// Most events of one poll.
 const EVENTS_MAX: usize = 1_024;
-/// After this, clients and peers that keep sending wait for the next turn. Only a new turn reads the clock, the other sockets
+/// After this, clients and peers that keep sending wait for the next turn. Only a new turn reads the other sockets
 /// and the write rate that shards ask for.
 const TURN_TIME_MAX: Micros = Micros::from_millis(5);
 
@@ -71,7 +71,20 @@ pub struct DataThread<'a> {
     is_done: bool,
 }
 
-impl Outputs for (&mut Clients, &mut Peers) {
+/// Asks the system whether the client of a request is still there.
+fn presence_of(clients: &Clients, tasks: &Tasks, id: RequestId) -> Presence {
+    let connection = match waiter_of(id) {
+        Waiter::Client { connection, .. } => Some(connection),
+        Waiter::Task { task, .. } => tasks.connection_of(task),
+    };
+    connection.map_or(Presence::Unknown, |place| clients.presence_of(place))
+}
+
+impl Outputs for (&mut Clients, &mut Peers, &Tasks) {
+    fn presence_of(&self, id: RequestId) -> Presence {
+        presence_of(self.0, self.2, id)
+    }
+
     #[inline(always)]
     fn reply(&mut self, cx: &mut Context<'_>, connection: u32, sequence: u32, reply: &Reply) {
         self.0.on_reply(cx, connection, sequence, reply);
@@ -126,6 +139,7 @@ impl<'a> DataThread<'a> {
 
     fn turn(&mut self, events: &Events) {
         self.begin_turn(events.iter().count() < EVENTS_MAX);
+        let ends_at = self.cx.now.mono + TURN_TIME_MAX;
         self.tasks.begin_turn(&mut self.cx, &mut self.clients);
         events.iter().for_each(|event| self.on_event(event));
         self.read_mail();
@@ -138,9 +152,7 @@ impl<'a> DataThread<'a> {
         }
         self.serve_ready();
         self.run_timers();
-        if let Some(paused) = self.cx.pause.check_within_turn(self.cx.shared.clock.now()) {
-            self.mark_requests(paused.since);
-        }
+        self.read_clock();
         let mut has_time = true;
         loop {
             self.drive_control();
@@ -152,7 +164,8 @@ impl<'a> DataThread<'a> {
             if !has_replied && out.control.is_empty() && out.shards.iter().all(ShardQueue::is_empty) {
                 break;
             }
-            has_time = self.cx.shared.clock.now().mono < self.cx.now.mono + TURN_TIME_MAX;
+            self.read_clock();
+            has_time = self.cx.now.mono < ends_at;
         }
         if let Some(joining) = self.control.as_mut().and_then(|control| control.joining(&self.cx)) {
             self.peers.log_joining(&self.cx, joining);
@@ -168,8 +181,7 @@ impl<'a> DataThread<'a> {
         if shared.view_version() != self.cx.view_version {
             self.refresh_view();
         }
-        self.cx.recent_writes.on_poll(now, has_all_events);
-        self.cx.pause.begin_turn(now, has_all_events);
+        self.cx.polls.begin_turn(now, has_all_events);
         self.cx.throttled.begin_turn(shared);
         self.clients.begin_turn(&self.cx);
         self.clients.close_distrusted(&self.cx);
@@ -181,17 +193,9 @@ impl<'a> DataThread<'a> {
         }
     }
 
-    /// The requests of this turn have waited through a pause, in which their clients may have hung up.
-    #[cold]
-    fn mark_requests(&mut self, since: Micros) {
-        for (id, request) in self.cx.out.shards.iter_mut().flat_map(|queue| &mut queue.requests) {
-            request.since.get_or_insert(since);
-            let connection = match waiter_of(*id) {
-                Waiter::Client { connection, .. } => Some(connection),
-                Waiter::Task { task, .. } => self.tasks.connection_of(task),
-            };
-            request.presence = connection.map_or(Presence::Unknown, |place| self.clients.presence_of(place));
-        }
+    /// Comes between the reading of input and the shards, so that keys expire by a time after their commands.
+    fn read_clock(&mut self) {
+        self.cx.read_clock(|id| presence_of(&self.clients, &self.tasks, id));
     }
 
     fn run_timers(&mut self) {
@@ -220,9 +224,10 @@ impl<'a> DataThread<'a> {
         let is_busy = self.clients.is_busy()
             || self.peers.is_busy()
             || self.tasks.is_busy()
-            || self.cx.pause.affects_next_turn();
+            || self.cx.polls.affects_next_turn();
         let timers = [
             self.clients.wake_at(),
+            self.cx.large.wake_at(),
             self.listeners.retry_at(),
             self.control.as_ref().and_then(|control| control.wake_at()),
             self.cx.read_turns.due(),
@@ -240,8 +245,7 @@ impl<'a> DataThread<'a> {
                 self.clients.on_event(&mut self.cx, place, event.is_read_closed());
                 self.route_task_events();
                 if event.is_read_closed() {
-                    let now = self.cx.now;
-                    self.clients.hang_up(&mut self.cx, place, now);
+                    self.clients.hang_up(&mut self.cx, place);
                     self.route_task_events();
                 }
             }
@@ -393,7 +397,7 @@ impl<'a> DataThread<'a> {
         };
         let inputs = std::mem::take(&mut self.cx.out.control);
         if !inputs.is_empty() || control.is_due(self.cx.now) {
-            // Members compare their clocks by this time. That of the turn's start may be seconds old under load.
+            // Members compare their clocks by this time, so it has to be fresh.
             control.drive(shared.clock.now(), shared, inputs, |wanted| match wanted {
                 Wanted::View(view) => {
                     shared.set_view(view.clone());
@@ -410,7 +414,8 @@ impl<'a> DataThread<'a> {
 
     /// Returns whether a shard has replied to this thread, so that more may be possible in this turn.
     fn drive_shards(&mut self) -> bool {
-        let has_replied = self.shards.drive_all(&mut self.cx, &mut (&mut self.clients, &mut self.peers));
+        let has_replied =
+            self.shards.drive_all(&mut self.cx, &mut (&mut self.clients, &mut self.peers, &self.tasks));
         let mut replies = std::mem::take(&mut self.cx.out.task_replies);
         replies.drain(..).for_each(|(id, reply)| self.on_reply(id, Ok(reply)));
         self.cx.out.task_replies = replies;
@@ -418,7 +423,7 @@ impl<'a> DataThread<'a> {
     }
 
     fn flush(&mut self) {
-        self.clients.count_times(&self.cx);
+        self.clients.count_times(&mut self.cx);
         if let Some(backlog_bytes) = self.peers.broadcast(&mut self.cx) {
             self.cx
                 .publishing
@@ -479,7 +484,7 @@ impl<'a> DataThread<'a> {
         // A step that is abandoned may be done all the same, and then its messages are lost.
         let may_lose =
             self.clients.may_publish() || self.tasks.may_publish() || self.cx.publishing.has_queued();
-        self.clients.abandon(&self.cx);
+        self.clients.abandon(&mut self.cx);
         self.tasks.abandon();
         self.cx.shared.mailboxes[self.cx.thread].take(&mut self.mails);
         self.mails.drain(..).for_each(Mail::refuse);

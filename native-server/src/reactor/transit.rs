@@ -3,7 +3,7 @@
 //! They are not counted for a client before they arrive, and a busy thread may let thousands of them wait. So their sum has
 //! a bound of its own. The reply to a read that does not fit is dropped, and the read is repeated.
 
-use crate::command::reply_bytes;
+use kvorum_core::command::{is_repeatable, reply_bytes};
 use kvorum_core::data::{Reply, RequestId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -48,9 +48,4 @@ impl Drop for LargeReply {
             sum.fetch_sub(self.bytes, Ordering::Relaxed);
         }
     }
-}
-
-/// Whether the request of this reply has changed nothing, so that it can be made again.
-pub fn is_repeatable(reply: &Reply) -> bool {
-    matches!(reply, Reply::Read(_) | Reply::Page(_))
 }

@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use std::net::Shutdown;
 use std::time::{Duration, Instant};
 
-/// A node that gets no CPU for so long loses track of which write is the older one: `docs/internals/put.md`.
+/// A node that gets no CPU time for this long may read a command late without noticing: `docs/internals/put.md`.
 const HELD_UP: Duration = Duration::from_millis(100);
 
 #[test]
@@ -122,8 +122,6 @@ fn leave_behind(node: &Node, behind: &str, pause: Duration) -> (Reply, Duration)
     (ask(&["GET", "k"]), longest_wait)
 }
 
-/// Writes that waited through the same pause may replace each other, and the core does not know that the client of a
-/// write that begins late has gone.
 #[test]
 fn a_write_left_behind_replaces_no_newer_one_that_waited_through_the_same_pause() {
     let cluster = Cluster::start(1, &[]);
@@ -141,6 +139,48 @@ fn a_write_left_behind_replaces_no_newer_one_that_waited_through_the_same_pause(
     until_true(PATIENCE, "it is done", || cluster[0].metric("kvorum_connections") <= 1.0);
     let value = client.ask(&["GET", "k"]).unwrap();
     assert_eq!(value, Reply::bulk("new"), "the write of a closed connection has replaced a newer one");
+}
+
+/// The stalls are too short to count as a pause, or just long enough.
+#[test]
+fn a_write_left_behind_replaces_no_newer_one_that_came_just_before_a_stall() {
+    let cluster = Cluster::start(1, &[]);
+    let (node, mut client) = (&cluster[0], cluster[0].client());
+    client.set_keys(20_000, "v").unwrap();
+    for stall_ms in [100, 200, 400] {
+        let mut gone = node.client();
+        assert_eq!(gone.ask_inline("SET k first"), "+OK");
+        gone.send_raw(format!("{}SET k old\r\n", "KEYS nothing*\r\n".repeat(10)).as_bytes()).unwrap();
+        drop(gone);
+        assert_eq!(client.ask_inline("SET k new"), "+OK");
+        node.signal(Signal::STOP);
+        std::thread::sleep(Duration::from_millis(stall_ms));
+        node.signal(Signal::CONT);
+        until_true(PATIENCE, "it is done", || node.metric("kvorum_connections") <= 1.0);
+        assert_eq!(client.ask_inline("GET k"), "new", "after a stall of {stall_ms} ms");
+    }
+}
+
+/// The node cannot send the answers of such a client, and its socket reports an error.
+#[test]
+fn a_client_that_pipelines_and_closes_has_its_commands_run_in_their_order() {
+    for node_count in [1, 3] {
+        let mut cluster = Cluster::start(node_count, &[]);
+        cluster.wait_whole();
+        let (node, mut client) = (&cluster[0], cluster[0].client());
+        assert_eq!(client.ask_inline("SET flushed 1"), "+OK");
+        let counting: String = (1..=200).map(|count| format!("GET a\r\nSET a {count}\r\n")).collect();
+        let mut gone = node.client();
+        assert_eq!(gone.ask_inline("PING"), "+PONG");
+        gone.send_raw(
+            format!("PING\r\nSET a 0\r\nFLUSHDB\r\n{counting}MSET b 1 c 2\r\nDEL b\r\n").as_bytes(),
+        )
+        .unwrap();
+        drop(gone);
+        until_true(PATIENCE, "it is done", || node.metric("kvorum_connections") <= 1.0);
+        until_true(PATIENCE, "the last command has run", || client.ask_inline("MGET b c") == "[$-1 2]");
+        assert_eq!(client.ask_inline("MGET flushed a"), "[$-1 200]", "{node_count} node(s)");
+    }
 }
 
 #[test]

@@ -91,3 +91,28 @@ fn clients_that_wait_through_a_stall_are_not_taken_for_gone() {
     let replies = replies_through_stalls(&cluster[0], (20, Duration::from_millis(300)), 4, add);
     replies.iter().for_each(|reply| assert!(reply.integer().is_some(), "{reply:?}"));
 }
+
+/// The first stall gives one turn two connections to read. The second one falls between them, and the key expires
+/// during it.
+#[test]
+fn a_transaction_that_is_sent_after_its_key_has_expired_does_not_see_it() {
+    let cluster = Cluster::start(1, &["--mode", "redis", "--shards", "1"]);
+    let (node, mut client) = (&cluster[0], cluster[0].client());
+    let flood = "PING\r\n".repeat(10_000);
+    for round in 0..12 {
+        let mut busy = [(); 8].map(|()| node.client());
+        busy.iter_mut().for_each(|busy| assert_eq!(busy.ask_inline("PING"), "+PONG"));
+        assert_eq!(client.ask_inline("SET k v PX 100"), "+OK");
+        node.signal(Signal::STOP);
+        busy.iter_mut().for_each(|busy| busy.send_raw(flood.as_bytes()).unwrap());
+        client.send_raw(b"MULTI\r\n").unwrap();
+        node.signal(Signal::CONT);
+        std::thread::sleep(Duration::from_micros(100 * round));
+        node.signal(Signal::STOP);
+        std::thread::sleep(Duration::from_millis(120));
+        client.send_raw(b"INCR count\r\nGET k\r\nEXEC\r\n").unwrap();
+        node.signal(Signal::CONT);
+        let answers = [(); 4].map(|()| client.receive_text());
+        assert_eq!(answers[3], format!("[:{} $-1]", round + 1));
+    }
+}

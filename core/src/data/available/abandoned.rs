@@ -5,19 +5,20 @@
 //! therefore keeps its stamp and loses. Some clients give up and keep their connection, so a put is stamped again only
 //! shortly after it began.
 //!
-//! A put that arrived while the node was paused may be old when the node reads it: `Request::since` says how old. If its
-//! client is still connected, the node reads the key first and refuses the put if the key was written meanwhile. If the
-//! client has gone, or too few owners answer, the put gets a stamp from before the pause, so newer writes win.
+//! A put may be old when it begins: it arrived while the node was paused, or its client hung up while it waited.
+//! [`Since`] says how old. The node reads the key first, and refuses the put if another client has written it since.
+//! If the put's client has gone, or too few owners answer, the put also gets a stamp from that time, so that newer
+//! writes win which the read has missed.
 
 use super::Available;
 use super::get::ReadFor;
 use super::put::{OVERTAKEN, PutSpec};
 use crate::base::{Bug, Micros, PartitionId};
-use crate::data::client::{Client, RESTAMP_WITHIN, Refusal, RequestId, Requester};
+use crate::data::client::{Client, Presence, RESTAMP_WITHIN, Refusal, RequestId, Requester, Since};
 use crate::data::context::Context;
 use crate::data::store::TIMED;
 use crate::message::Before;
-use crate::version::{APART, Cell, Stamp};
+use crate::version::{APART, Cell, Cover, Hlc, Resolve, Stamp};
 use alloc::{boxed::Box, collections::VecDeque};
 
 /// What a client hears if its put has waited for longer than `WAITED_MAX`.
@@ -26,12 +27,58 @@ pub const WAITED_TOO_LONG: Refusal = Refusal::TryAgain("it had waited at the nod
 /// A put waits this long for the read of its key. Where too few owners answer a read, enough may be there for a write.
 const READ_TIMEOUT: Micros = Micros::from_millis(300);
 
+/// While the node runs, a stamp is dated back by at most this. Garbage collection refuses much older ones.
+const BACKDATED_MAX: Micros = Micros::from_secs(5);
+
+/// A write that may be older than what others have written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Stale {
+    pub since: Since,
+    /// Its client has hung up.
+    is_gone: bool,
+}
+
+impl Stale {
+    /// The newest stamp that is known to be older than the write. It may be ahead of the wall clock.
+    fn floor(&self, cx: &Context) -> Hlc {
+        let Since { wall, is_pause, own } = self.since;
+        let shown = cx.store.clock().shown_at_rest(if is_pause { wall + APART } else { wall });
+        Hlc::from_millis(wall.as_millis()).max(shown).max(own)
+    }
+
+    pub fn first_stamp(&self, cx: &mut Context) -> Stamp {
+        let floor = self.floor(cx);
+        if self.is_gone {
+            return stamp_above(cx, floor);
+        }
+        let wall = cx.now().wall.max(Micros::from_millis(floor.millis()));
+        Stamp { hlc: cx.store.clock_mut().late(wall, true), member: cx.me() }
+    }
+
+    /// Whether another client has written the key since.
+    ///
+    /// Nothing tells the order of two writes that have both waited here. One whose client still waits may replace
+    /// the other. One whose client has gone may replace only its like.
+    pub fn is_overtaken(&self, cx: &Context, cell: &Cell) -> bool {
+        let (Stamp { hlc, member }, floor) = (cell.newest(), self.floor(cx));
+        let has_waited_too = [cx.me(), TIMED].contains(&member) && hlc.is_late();
+        let is_alike = !hlc.is_late_and_awaited() && hlc.millis() <= floor.millis();
+        hlc > floor
+            && hlc.millis() > self.since.wall.as_millis()
+            && !(has_waited_too && (!self.is_gone || is_alike))
+    }
+}
+
+fn stamp_above(cx: &mut Context, floor: Hlc) -> Stamp {
+    Stamp { hlc: cx.store.clock_mut().just_above(floor), member: cx.me() }
+}
+
 /// A put that waits for a read of its key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WaitingPut {
     pub spec: PutSpec,
-    /// `Request::since`. `None` for a put that only wants to know what it replaces.
-    pub since: Option<Micros>,
+    /// `None` for a put that only wants to know what it replaces.
+    pub stale: Option<Stale>,
 }
 
 /// Requests whose client hung up lately: the first and the last of each connection.
@@ -56,33 +103,18 @@ impl HangUps {
         let Requester::Client(request) = requester else { return false };
         cx.now().mono <= until && !self.is_gone(cx, request) || cx.has_bug(Bug::AbandonedPutRestamped)
     }
+
+    /// Returns `None` for a request that has just arrived.
     #[inline]
-    pub fn first_stamp(&self, cx: &mut Context, request: RequestId, since: Option<Micros>) -> Stamp {
-        let Some(since) = since else { return cx.stamp() };
-        if self.is_gone(cx, request) {
-            return stamp_before(cx, since);
-        }
-        // Above what it may replace, where that is ahead of the wall clock.
-        let wall = cx.now().wall.max(Micros::from_millis(cx.store.clock().shown_by(since).millis()));
-        Stamp { hlc: cx.store.clock_mut().late(wall, true), member: cx.me() }
+    pub fn staleness(&self, cx: &Context, client: &Client) -> Option<Stale> {
+        let is_gone = || client.presence == Presence::Gone || self.is_gone(cx, client.id);
+        client.since.map(|since| Stale { since, is_gone: is_gone() })
     }
 }
 
-/// Until when a request that begins now may take a newer stamp. Never, if it has a `since`.
-pub fn stamp_until(cx: &Context, since: Option<Micros>) -> Micros {
-    since.map_or(cx.now().mono + RESTAMP_WITHIN, |_| Micros(0))
-}
-
-/// A stamp that loses to whatever was written since.
-fn stamp_before(cx: &mut Context, since: Micros) -> Stamp {
-    Stamp { hlc: cx.store.clock_mut().late(since - APART, false), member: cx.me() }
-}
-
-/// Whether the key was written after `since`, other than by requests that had waited here too.
-pub fn is_overtaken(cx: &Context, cell: &Cell, since: Micros) -> bool {
-    let newest = cell.newest();
-    let has_waited_too = [cx.me(), TIMED].contains(&newest.member) && newest.hlc.is_late_and_awaited();
-    newest.hlc > cx.store.clock().shown_by(since) && !has_waited_too
+/// Until when a request that begins now may take a newer stamp. Never, if it is stale.
+pub fn stamp_until(cx: &Context, stale: Option<Stale>) -> Micros {
+    stale.map_or(cx.now().mono + RESTAMP_WITHIN, |_| Micros(0))
 }
 
 /// Whether a delete reads the key first: this node was away and may have missed what it deletes, and the other owners
@@ -111,12 +143,13 @@ impl Available {
         put: WaitingPut,
         refusal: Refusal,
     ) {
-        let WaitingPut { mut spec, since } = put;
+        let WaitingPut { mut spec, stale } = put;
         if cx.now().mono >= spec.deadline {
             return cx.refuse(request, refusal);
         }
-        if let Some(since) = since {
-            spec.stamp = stamp_before(cx, since);
+        if let Some(stale) = stale.filter(|stale| !stale.is_gone) {
+            // This stamp loses to whatever others have written since.
+            spec.stamp = stamp_above(cx, stale.floor(cx));
         }
         spec.give_context(cx, None);
         self.put(cx, request, spec);
@@ -129,8 +162,20 @@ impl Available {
         cell: Option<&Cell>,
         put: WaitingPut,
     ) {
-        let WaitingPut { mut spec, since } = put;
-        if cell.zip(since).is_some_and(|(cell, since)| is_overtaken(cx, cell, since)) {
+        let WaitingPut { mut spec, stale } = put;
+        if cell.zip(stale).is_some_and(|(cell, stale)| stale.is_overtaken(cx, cell)) {
+            return cx.refuse(request, OVERTAKEN);
+        }
+        let oldest = Hlc::from_millis((cx.now().wall - BACKDATED_MAX).as_millis());
+        if stale.is_some_and(|stale| !stale.since.is_pause) && spec.stamp.hlc < oldest {
+            spec.stamp = stamp_above(cx, oldest);
+        }
+        // The context of the read would cover a newer write, also at an owner that does not hold that write.
+        let is_hindered = |cell: &Cell| cell.hinders(spec.stamp, Cover::Held, Resolve::Lww).is_some();
+        if spec.context.is_none()
+            && cell.is_some_and(is_hindered)
+            && !self.hang_ups.may_stamp(cx, Requester::Client(request), spec.stamp_until)
+        {
             return cx.refuse(request, OVERTAKEN);
         }
         spec.before = cell

@@ -2,7 +2,7 @@
 //! whether its expiry is changed.
 
 use super::Available;
-use super::abandoned::{is_overtaken, stamp_until};
+use super::abandoned::{Stale, stamp_until};
 use super::dot::expiry_mark;
 use super::get::{GetOp, ReadFor};
 use super::put::{OVERTAKEN, PutSpec, check_reach};
@@ -19,8 +19,7 @@ use bytes::Bytes;
 pub struct NewExpiry {
     expiry: Expiry,
     when: ExpireWhen,
-    /// `Request::since`.
-    since: Option<Micros>,
+    stale: Option<Stale>,
     /// As in [`PutSpec`].
     stamp_until: Micros,
 }
@@ -35,12 +34,13 @@ impl Available {
         when: ExpireWhen,
     ) {
         cx.counters.puts += 1;
-        let new = NewExpiry { expiry, when, since: client.since, stamp_until: stamp_until(cx, client.since) };
+        let stale = self.hang_ups.staleness(cx, &client);
+        let new = NewExpiry { expiry, when, stale, stamp_until: stamp_until(cx, stale) };
         self.begin_get(cx, client, ReadFor::Expire(new), key, None);
     }
     /// The value that was read gets its new expiry, if the condition holds.
     pub(super) fn change_expiry(&mut self, cx: &mut Context, op: &GetOp, cell: Option<Cell>, new: NewExpiry) {
-        let NewExpiry { expiry, when, since, stamp_until } = new;
+        let NewExpiry { expiry, when, stale, stamp_until } = new;
         let live = cell.as_ref().and_then(|cell| cell.winner(cx.wall_ms()));
         // An end in the past also ends a value that has expired later, for the clock may be wrong.
         let hidden = || cell.as_ref()?.winner(expiry.at_ms(None)?);
@@ -50,9 +50,9 @@ impl Available {
             let unchanged = WriteReply { existed: false, acks: 0, hinted: 0, stamp: None };
             return cx.reply(op.request, Reply::Written(unchanged));
         };
-        let is_late = match since {
+        let is_late = match stale {
             // The client meant the value that the key had before the pause.
-            Some(since) => is_overtaken(cx, &cell, since),
+            Some(stale) => stale.is_overtaken(cx, &cell),
             None => !self.hang_ups.may_stamp(cx, Requester::Client(op.request), stamp_until),
         };
         if is_late {
@@ -61,7 +61,10 @@ impl Available {
         if let Err(refusal) = check_reach(cx, op.partition, cx.keyspace(op.keyspace).w.max(1)) {
             return cx.refuse(op.request, refusal);
         }
-        let stamp = self.hang_ups.first_stamp(cx, op.request, since);
+        let stamp = match stale {
+            Some(stale) => stale.first_stamp(cx),
+            None => cx.stamp(),
+        };
         cell.set_expiry(old.dot, expiry_mark(cx, stamp, expiry, Some(&old)));
         let spec = PutSpec::of_cell(cx, op.cell_key.clone(), Before { stamp, was_there }, op.deadline);
         self.write_cell(cx, op.request, spec, cell.to_bytes());

@@ -100,7 +100,8 @@ impl Available {
         if now < op.next_at || (op.spec.deadline < now && !op.attempts.is_empty()) {
             return GOES_ON;
         }
-        if !op.attempts.is_empty() && self.hang_ups.is_gone(cx, op.request) {
+        // A put with a stamp from the past replaces nothing newer, however late it arrives.
+        if !op.attempts.is_empty() && !op.spec.stamp.hlc.is_late() && self.hang_ups.is_gone(cx, op.request) {
             return op.expire(cx);
         }
         if let Some(silent) = op.attempts.iter().rev().find(|attempt| !attempt.is_refused) {

@@ -160,9 +160,10 @@ impl Available {
         context: Option<Bytes>,
         w: Option<u8>,
     ) {
-        let Client { id, keyspace, deadline, mut since, .. } = client;
+        let (Client { id, keyspace, deadline, .. }, mut stale) =
+            (client, self.hang_ups.staleness(cx, &client));
         cx.counters.puts += 1;
-        if since.is_some_and(|since| cx.now().wall.since(since) > WAITED_MAX) {
+        if stale.is_some_and(|stale| cx.now().wall.since(stale.since.wall) > WAITED_MAX) {
             return cx.refuse(id, WAITED_TOO_LONG);
         }
         let context = context.map(|bytes| decode_context(cx.view().topology.lineage, keyspace, &key, &bytes));
@@ -170,7 +171,10 @@ impl Available {
         if let Some(context) = &context {
             // A member has sealed it, so its stamp counts however far ahead it lies. The client asked after the writes in it.
             cx.observe(context.hlc);
-            since = since.map(|since| since.max(Micros::from_millis(context.hlc.millis())));
+            if let Some(stale) = &mut stale {
+                stale.since.wall = stale.since.wall.max(Micros::from_millis(context.hlc.millis()));
+                stale.since.own = stale.since.own.max(context.hlc);
+            }
         }
         let (partition, cell_key) = cx.take_cell_key(keyspace, &key);
         let w = w.unwrap_or_else(|| cx.keyspace(keyspace).w).max(1);
@@ -182,22 +186,24 @@ impl Available {
             partition,
             keyspace,
             cell_key,
-            stamp: self.hang_ups.first_stamp(cx, id, since),
+            stamp: match stale {
+                Some(stale) => stale.first_stamp(cx),
+                None => cx.stamp(),
+            },
             value,
             context: context.map(|context| context.seen),
             expiry,
             w,
             is_final: false,
             may_be_done: false,
-            stamp_until: stamp_until(cx, since),
+            stamp_until: stamp_until(cx, stale),
             deadline,
             before: None,
             key,
         };
-        let since = since.filter(|_| !self.hang_ups.is_gone(cx, id));
         let is_blind_delete = spec.value.is_none() && should_read_first(cx, partition);
-        if since.is_some() || is_blind_delete || spec.needs_context(cx) {
-            return self.read_before_put(cx, client, WaitingPut { spec, since });
+        if stale.is_some() || is_blind_delete || spec.needs_context(cx) {
+            return self.read_before_put(cx, client, WaitingPut { spec, stale });
         }
         self.put(cx, id, spec);
     }

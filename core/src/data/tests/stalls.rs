@@ -3,7 +3,7 @@
 use super::world::{PATIENCE, World};
 use crate::base::Micros;
 use crate::data::client::{MAY_BE_OLD, WAITED_MAX};
-use crate::data::{Expiry, Op, Presence, Reply, Request};
+use crate::data::{Expiry, Op, Presence, Reply, Request, Since};
 use crate::value::Call;
 use bytes::Bytes;
 
@@ -61,7 +61,7 @@ fn a_strong_write_that_has_waited_unread_is_done_only_if_its_client_awaits_it() 
         (Presence::Gone, short, false),
     ] {
         let mut world = World::strong(3, 3);
-        let since = Some(Micros::from_millis(world.wall_ms()) - waited);
+        let since = Some(Since::pause(Micros::from_millis(world.wall_ms()) - waited));
         let request = world.ask_with(0, 0, put(), |request| Request { since, presence, ..request });
         world.run(100);
         match world.reply(request) {

@@ -45,6 +45,8 @@ checks! {
     AbsentReads, C2, "reads that found nothing";
     DeleteCounts, C2, "counts of deletes";
     Abandoned, C2, "writes that a client gave up on";
+    KeyOrder, C2, "pipelined commands on available keys";
+    LeftBehind, C2, "writes that a closed connection left behind";
     LostWrites, C2, "acknowledged writes, held against the final disks";
     Backups, C2, "keys of complete backups";
     Salvage, C2, "keys that had survived on some disk";

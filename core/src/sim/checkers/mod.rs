@@ -26,6 +26,7 @@ mod linear;
 mod lost;
 mod moves;
 mod notified;
+pub(crate) mod own_writes;
 mod paxos;
 mod progress;
 mod quorum;

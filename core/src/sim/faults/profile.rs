@@ -172,7 +172,7 @@ impl Profile {
             Source::Hazard(Hazard::Slow) => &[Progress, Deliveries],
             Source::Hazard(Hazard::Large) => &[Progress, Readiness],
             Source::Hazard(Hazard::Stalls) => &[Progress, Jobs, Deliveries],
-            Source::Hazard(Hazard::Pipelines) => &[Pipelines],
+            Source::Hazard(Hazard::Pipelines) => &[Pipelines, KeyOrder, LeftBehind],
             Source::Hazard(Hazard::Folders) => &[Told, Kept, Exit],
             Source::Hazard(Hazard::Caches) => &[Cache, Feed],
         }

@@ -3,19 +3,16 @@
 //! A connection runs one command at a time, in order. When its node stops it loses its `MULTI` and its `WATCH`, and keeps its database, as
 //! a client library does. The history does not know what a command means, so its checkers leave out the keys that commands write.
 
-pub(super) mod running;
-pub(super) mod session;
-
-pub use session::commands;
-
 use super::Workload;
 use super::client::PATIENCE;
+use super::connection::{self, Node, Parsed, Waiter, parse};
 use super::context::{Context, Pending};
 use super::guest::SubmitError;
 use super::keys::{RENEWED_MAX, WAY_TO_NODE, outcome_code};
 use crate::base::trace::{Kind, push_string};
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, Micros, Random};
-use crate::command::{Caller, Interruption, Moment, Multi, OwnedArgs, Protocol, Replies, Scope, err};
+use crate::command::connection::Polls;
+use crate::command::{Interruption, Multi, OwnedArgs, Scope, Verb, err};
 use crate::data::{Op, Reply, Request};
 use crate::sim::checkers::outcome_of;
 use crate::sim::cluster::Timer;
@@ -23,8 +20,6 @@ use crate::sim::script::{Action, CALL_LINES_MAX, ConnectionNumber, NodeIndex, Sc
 use crate::value::{Effect, Transaction};
 use alloc::{collections::VecDeque, format, string::String, vec::Vec};
 use bytes::Bytes;
-use running::Running;
-use session::{NodeFacts, Parsed, Session};
 
 /// The ids of its clients lie above those of the workers, for both name blocked commands by them.
 const FIRST_CLIENT_ID: u64 = 1 << 31;
@@ -54,12 +49,14 @@ pub enum CallEnd {
 pub(crate) struct Calls {
     connections: BTreeMap<ConnectionNumber, Connection>,
     next_connection: u32,
-    /// For each request in flight: its node, its connection, and the number that its command has given it.
-    requests: Pending<(NodeIndex, ConnectionNumber, u32)>,
+    /// For each request in flight: its node, its connection, and who waits for it there.
+    requests: Pending<(NodeIndex, ConnectionNumber, Waiter)>,
     /// Submitted calls that have not ended. The ends of replayed ones are dropped.
     awaited: BTreeSet<CallNumber>,
     ended: VecDeque<(CallNumber, CallEnd)>,
     random: Random,
+    /// Guests have no data thread, so this never finds a pause.
+    polls: Polls,
     line_count: usize,
     submitted_bytes: usize,
     asked_count: u32,
@@ -70,8 +67,8 @@ pub(crate) struct Calls {
 struct Connection {
     /// That of its latest command.
     node: Option<NodeIndex>,
-    session: Session,
-    running: Option<(CallNumber, Running)>,
+    machine: connection::Connection,
+    running: Option<CallNumber>,
     /// The running command has sent a request that may write.
     has_written: bool,
     waiting: VecDeque<CallNumber>,
@@ -96,6 +93,7 @@ impl Calls {
             awaited: BTreeSet::new(),
             ended: VecDeque::new(),
             random: Random::named(seed, "calls"),
+            polls: Polls::default(),
             line_count: used.count(),
             submitted_bytes: 0,
             asked_count: 0,
@@ -127,12 +125,14 @@ impl Calls {
 
     fn lose(&mut self, number: ConnectionNumber, why: &str, now: Micros) {
         let connection = self.connection(number);
-        let multi = core::mem::take(&mut connection.session.multi);
-        let Some((call, mut running)) = connection.running.take() else {
+        let multi = core::mem::take(&mut connection.machine.client.session.multi);
+        let Some(call) = connection.running.take() else {
             connection.is_broken |= multi.is_open() || multi.is_watching();
             return;
         };
-        let is_in_doubt = connection.has_written && running.blocking().is_none_or(|it| it.may_have_popped());
+        let is_in_doubt =
+            connection.has_written && connection.machine.blocking().is_none_or(|it| it.may_have_popped());
+        connection.machine = connection::Connection::new(0, connection.machine.client.session.keyspace);
         connection.broken_at = Some(now);
         self.end(call, if is_in_doubt { CallEnd::InDoubt(why.into()) } else { CallEnd::NotDone(why.into()) });
         self.refuse_waiting(number, why);
@@ -158,8 +158,8 @@ impl Calls {
 
     /// Whether all commands under way are blocking ones that wait without a timeout.
     pub fn wait_for_ever(&mut self) -> bool {
-        let mut running = self.connections.values_mut().filter_map(|it| it.running.as_mut());
-        running.all(|(_, running)| running.blocking().is_some_and(|it| it.waits_for_ever()))
+        let mut running = self.connections.values_mut().filter(|it| it.running.is_some());
+        running.all(|it| it.machine.blocking().is_some_and(|it| it.waits_for_ever()))
     }
 
     /// Counts a call against the limits of the script, before it gets its line.
@@ -195,8 +195,8 @@ impl Calls {
     fn disconnect(&mut self, cx: &mut Context<'_>, number: ConnectionNumber) {
         self.refuse_waiting(number, CLOSED);
         let connection = self.connection(number);
-        (connection.session.multi, connection.is_broken) = (Multi::default(), false);
-        if let Some(blocking) = connection.running.as_mut().and_then(|(_, running)| running.blocking()) {
+        (connection.machine.client.session.multi, connection.is_broken) = (Multi::default(), false);
+        if let Some(blocking) = connection.machine.blocking() {
             blocking.interrupt(Interruption::Close);
         }
         self.serve(cx, number);
@@ -205,29 +205,34 @@ impl Calls {
     /// Goes on with a connection until it waits for a reply, or has no command left.
     fn serve(&mut self, cx: &mut Context<'_>, number: ConnectionNumber) {
         loop {
-            let connection = self.connection(number);
-            let (Some(node), Some((call, mut running))) = (connection.node, connection.running.take()) else {
+            let connection = self.connections.entry(number).or_default();
+            let (Some(node), Some(call)) = (connection.node, connection.running) else {
                 let Some(call) = connection.waiting.pop_front() else { return };
                 self.begin_call(cx, number, call).into_iter().for_each(|end| self.end(call, end));
                 continue;
             };
-            while let Some((request, keyspace, op)) = running.pull(cx.cluster.now) {
-                self.send_request(cx, node, (number, request), keyspace, op);
-            }
-            let mut answer = Vec::new();
-            if !running
-                .finish(cx.cluster.view_of(node).as_deref(), &mut Replies::new(&mut answer, Protocol::V2))
-            {
-                self.connection(number).running = Some((call, running));
+            connection.machine.advance(&mut Node::new(
+                cx.cluster,
+                node,
+                PATIENCE,
+                &self.polls,
+                &mut self.random,
+            ));
+            if !connection.machine.is_idle() {
+                for (waiter, request) in core::mem::take(&mut connection.machine.client.outbox) {
+                    self.send_request(cx, node, (number, waiter), request);
+                }
                 return;
             }
+            connection.running = None;
+            let answer = core::mem::take(&mut connection.machine.commands.answers.buffer);
             let end =
                 if answer.is_empty() { CallEnd::NotDone(CLOSED.into()) } else { CallEnd::Answered(answer) };
             self.end(call, end);
         }
     }
 
-    /// Returns its end if it needs no request.
+    /// Returns its end if it cannot be sent.
     fn begin_call(
         &mut self,
         cx: &mut Context<'_>,
@@ -250,12 +255,12 @@ impl Calls {
             }));
         }
         (connection.node, connection.has_written) = (Some(*node), false);
-        let (args, keyspace) =
-            (OwnedArgs::of_words(words.iter().map(|word| &word[..])), connection.session.keyspace);
-        let mut parsed = session::parse(args.as_args());
-        let (view, now_ms) =
-            (view.as_deref(), cx.cluster.hosts[usize::from(node.0)].now(cx.cluster.now).wall.as_millis());
-        let (client, scope) = (FIRST_CLIENT_ID + u64::from(number.0), Scope::of(view, keyspace));
+        let (args, keyspace) = (
+            OwnedArgs::of_words(words.iter().map(|word| &word[..])),
+            connection.machine.client.session.keyspace,
+        );
+        let mut parsed = parse(args.as_args());
+        let scope = Scope::of(view.as_deref(), keyspace);
         match &parsed {
             // The request of a large transaction does not list its keys.
             Ok(Parsed::Call(call)) if call.effect != Effect::Reads && scope != Scope::Nothing => {
@@ -264,19 +269,17 @@ impl Calls {
                     .written_by_calls
                     .extend(call.keys().map(|key| (keyspace, Bytes::copy_from_slice(key))));
             }
-            Ok(Parsed::Other("flushdb" | "flushall")) if cx.cluster.options.clients > 0 => {
+            Ok(Parsed::Other(Verb::FlushDb | Verb::FlushAll)) if cx.cluster.options.clients > 0 => {
                 parsed = Err(err(NO_FLUSH))
             }
             _ => {}
         }
-        let caller = Caller { client, keyspace, scope, protocol: Protocol::V2, now_ms };
-        let (facts, mut answer) = (&mut NodeFacts { caller, view, random: &mut self.random }, Vec::new());
-        let out = &mut Replies::new(&mut answer, Protocol::V2);
-        match connection.session.route(parsed, args.as_args(), facts, out) {
-            Ok(route) => connection.running = route.map(|route| (call, Running::new(route, keyspace))),
-            Err(error) => out.error(error.code, &error.message),
-        }
-        connection.running.is_none().then_some(CallEnd::Answered(answer))
+        (connection.running, connection.machine.client.id) =
+            (Some(call), FIRST_CLIENT_ID + u64::from(number.0));
+        let node = &mut Node::new(cx.cluster, *node, PATIENCE, &self.polls, &mut self.random);
+        let is_taken = connection.machine.offer(node, args.as_args(), parsed);
+        assert!(is_taken, "an idle connection takes any command");
+        None
     }
 
     /// Tells the checkers which quorum a request needs and what it writes. Returns its verb for `Kind::OpStarted`, 0 for a read.
@@ -304,14 +307,13 @@ impl Calls {
         &mut self,
         cx: &mut Context<'_>,
         node: NodeIndex,
-        (number, request): (ConnectionNumber, u32),
-        keyspace: KeyspaceId,
-        op: Op,
+        (number, waiter): (ConnectionNumber, Waiter),
+        request: Request,
     ) {
-        let sent = self.requests.add((node, number, request));
+        let (sent, op) = (self.requests.add((node, number, waiter)), &request.op);
         let id = cx.request_id(sent);
-        let verb = self.note_request(cx, node, keyspace, &op);
-        let wait = if let Op::Wait(wait) = &op { Some(wait.patience) } else { None };
+        let verb = self.note_request(cx, node, request.keyspace, op);
+        let wait = if let Op::Wait(wait) = op { Some(wait.patience) } else { None };
         if let (Some(key), None) = (op.key(), wait) {
             let word = push_string(&mut cx.cluster.trace.words, u32::from(node.0), cx.cluster.now, key);
             cx.cluster.emit(node, Kind::OpStarted, &[id.0 as u32, 0, verb, u32::from(u16::MAX), word]);
@@ -323,7 +325,7 @@ impl Calls {
         }
         connection.gives_up_at = connection.gives_up_at.max(Some(gives_up_at));
         connection.has_written |= verb != 0;
-        cx.submit_after(WAY_TO_NODE, node, sent, Request::new(keyspace, cx.cluster.now, PATIENCE, op));
+        cx.submit_after(WAY_TO_NODE, node, sent, request);
     }
 }
 
@@ -349,15 +351,10 @@ impl Workload for Calls {
 
     fn on_reply(&mut self, cx: &mut Context<'_>, number: u32, reply: Reply) {
         let id = cx.request_id(number);
-        let Some((node, number, request)) = self.requests.take(number) else { return };
+        let Some((node, number, waiter)) = self.requests.take(number) else { return };
         cx.cluster.emit(node, Kind::OpEnded, &[id.0 as u32, 0, outcome_code(outcome_of(&reply)), 0, 0]);
-        let now = cx.cluster.hosts[usize::from(node.0)].now(cx.cluster.now);
-        let moment = match cx.cluster.view_of(node) {
-            Some(view) => Moment { now_ms: view.agreed_wall_ms(now), lineage: view.topology.lineage },
-            None => Moment { now_ms: now.wall.as_millis(), lineage: 0 },
-        };
-        let Some((_, running)) = &mut self.connection(number).running else { return };
-        running.on_reply(cx.cluster.now, request, reply, moment);
+        let node = &mut Node::new(cx.cluster, node, PATIENCE, &self.polls, &mut self.random);
+        self.connections.entry(number).or_default().machine.on_reply(node, waiter, reply);
         self.serve(cx, number);
     }
 

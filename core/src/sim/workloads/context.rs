@@ -83,6 +83,10 @@ impl<T> Pending<T> {
         self.open.remove(&number)
     }
 
+    pub fn iter(&self) -> impl Iterator<Item = (u32, &T)> {
+        self.open.iter().map(|(number, request)| (*number, request))
+    }
+
     pub fn oldest(&self) -> Option<&T> {
         self.open.values().next()
     }

@@ -4,12 +4,15 @@
 
 mod context;
 
+mod connection;
+
 mod backups;
 mod bank;
 mod caches;
 mod calls;
 mod client;
 mod guest;
+mod key_order;
 mod keys;
 mod listeners;
 mod pipelines;
@@ -21,7 +24,8 @@ mod write_once;
 pub(crate) use bank::Teller;
 #[cfg(test)]
 pub(crate) use bank::audit_script;
-pub use calls::{CallEnd, CallNumber, commands};
+pub use calls::{CallEnd, CallNumber};
+pub use connection::commands;
 pub(super) use context::{Context, sender_of};
 pub use guest::{Guest, GuestAnswer, SubmitError};
 pub(super) use steady::{FILL_BYTES, FILL_EVERY_MS, key_of};
@@ -40,6 +44,7 @@ use calls::Calls;
 use client::has_wild_clocks;
 use core::any::Any;
 use core::fmt;
+use key_order::KeyOrder;
 use keys::KeyClients;
 use listeners::Listeners;
 use pipelines::Pipelines;
@@ -113,6 +118,7 @@ impl Workloads {
             Some(boxed(Steady::new(seed))),
             Pipelines::of(options, script).map(boxed),
             Backups::of(options, script).map(boxed),
+            KeyOrder::of(options, script).map(boxed),
         ];
         Workloads {
             keys: KeyClients::new(options, script),

@@ -1,17 +1,16 @@
-//! Connections that pipeline commands, transactions and flushes on a few keys of a keyspace of their own.
+//! Connections that pipeline commands, transactions and flushes on a few keys of a strong keyspace.
 //!
 //! Their commands are routed and ordered by the code that the server uses. `checkers/serial.rs` then has to
 //! find one order for all answers of a lane.
 
-mod connection;
-
 use super::Workload;
-use super::context::{Context, Pending};
+use super::connection::{ClientId, Threads};
+use super::context::Context;
 use crate::base::{KeyspaceId, Micros, Random};
 use crate::control::KeyspaceRequest;
 use crate::data::Reply;
 use crate::node::Input;
-use crate::ring::Keyspace;
+use crate::ring::{Keyspace, Mode};
 use crate::sim::checkers::Check;
 use crate::sim::checkers::serial::{Command, Finding, KEY_COUNT, Operation, Outcome, Scope, search};
 use crate::sim::cluster::{Audits, Timer};
@@ -19,8 +18,7 @@ use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Script, Strain};
 use crate::sim::verdict::Checker;
 use crate::value::{Item, Response, integer};
-use alloc::{format, vec, vec::Vec};
-use connection::{Connection, Output, Ticket};
+use alloc::{collections::VecDeque, format, vec, vec::Vec};
 
 const KEYSPACE: KeyspaceId = KeyspaceId(8);
 const CONNECTION_COUNT: usize = 4;
@@ -34,26 +32,33 @@ pub(crate) struct Pipelines {
     random: Random,
     /// With only one, the keyspace is single.
     lane_count: u8,
-    /// Each with its number in the history.
-    connections: [Option<(u32, Connection)>; CONNECTION_COUNT],
-    /// The operations of all lanes. An index is also the sequence of the command in its connection.
+    threads: Threads,
+    connections: [Option<Connection>; CONNECTION_COUNT],
+    /// The operations of all lanes.
     history: Vec<(u8, Operation)>,
     last_serial: u32,
-    /// For each request: the place of its connection.
-    requests: Pending<(usize, Ticket)>,
+}
+
+struct Connection {
+    id: ClientId,
+    node: NodeIndex,
+    /// For each command without an answer: its place in the history. `MULTI` and what it queues have none.
+    awaited: VecDeque<Option<usize>>,
+    is_closed: bool,
 }
 
 impl Pipelines {
-    /// Returns `None` unless the script has a line `pipelines`.
+    /// Returns `None` unless the script has a line `pipelines`, and database 0 is strong.
     pub fn of(options: &Options, script: &Script) -> Option<Pipelines> {
         let mut random = Random::named(options.seed, "pipelines");
-        script.has(|action| *action == Action::Strain(Strain::Pipelines)).then(|| Pipelines {
+        let is_wanted = script.has(|action| *action == Action::Strain(Strain::Pipelines));
+        (is_wanted && options.mode == Mode::Strong).then(|| Pipelines {
             lane_count: if random.chance(2, 3) { 1 } else { 3 },
             random,
             connections: Default::default(),
             history: Vec::new(),
             last_serial: 0,
-            requests: Pending::new(),
+            threads: Threads::new(Random::named(options.seed, "threads")),
         })
     }
 
@@ -79,36 +84,54 @@ impl Pipelines {
 
     /// Sends a few commands at once over the connection at that place, which may have others in flight.
     fn send_pipeline(&mut self, cx: &mut Context<'_>, place: usize) {
-        let (number, mut connection) = match self.connections[place].take() {
-            Some(busy) if busy.1.open_count() > 0 => busy,
-            _ => {
-                let node = NodeIndex(self.random.below(cx.cluster.hosts.len() as u64) as u8);
-                (self.history.len() as u32, Connection::new(node, KEYSPACE))
+        let mut connection = self.connections[place].take().unwrap_or_else(|| {
+            let node = NodeIndex(self.random.below(cx.cluster.hosts.len() as u64) as u8);
+            Connection {
+                id: self.threads.connect(node, KEYSPACE),
+                node,
+                awaited: VecDeque::new(),
+                is_closed: false,
             }
-        };
+        });
         match cx.cluster.view_of(connection.node) {
             Some(view) if view.topology.keyspace(KEYSPACE).is_none() => {
                 self.create_keyspace(cx, connection.node)
             }
-            Some(view) if connection.open_count() < OPEN_COUNT_MAX => {
-                let (only_reads, sent) = (self.random.chance(1, 3), cx.cluster.now);
+            Some(_)
+                if connection.awaited.iter().flatten().count() < OPEN_COUNT_MAX && !connection.is_closed =>
+            {
+                let only_reads = self.random.chance(1, 3);
                 for _ in 0..self.random.between(1, 5) {
                     let lane = self.random.below(self.lane_count.into()) as u8;
-                    // The keys of a single keyspace lie in different slots.
-                    let prefix = if self.lane_count == 1 { "p".into() } else { format!("{{p{lane}}}") };
                     for commands in self.draw(lane, only_reads) {
-                        let lines: Vec<_> = commands.iter().map(|command| command.text(&prefix)).collect();
-                        connection.send(self.history.len() as u32, &lines, &view, &mut self.random);
-                        let (is_exec, outcome) = (commands.len() > 1, Outcome::Unknown);
-                        self.history
-                            .push((lane, Operation { connection: number, commands, is_exec, sent, outcome }));
+                        self.send(cx, &mut connection, lane, commands);
                     }
+                }
+                if self.random.chance(1, 10) {
+                    connection.is_closed = true;
+                    self.threads.close(cx, connection.id);
                 }
             }
             _ => {}
         }
-        self.connections[place] = Some((number, connection));
-        self.serve(cx, place);
+        self.connections[place] = Some(connection);
+        self.take_answers(cx);
+    }
+
+    /// Sends one command, or several as a transaction.
+    fn send(&mut self, cx: &mut Context<'_>, connection: &mut Connection, lane: u8, commands: Vec<Command>) {
+        // The keys of a single keyspace lie in different slots.
+        let prefix = if self.lane_count == 1 { "p".into() } else { format!("{{p{lane}}}") };
+        let (mut lines, is_exec): (Vec<_>, _) =
+            (commands.iter().map(|it| it.text(&prefix)).collect(), commands.len() > 1);
+        if is_exec {
+            lines = [vec!["MULTI".into()], lines, vec!["EXEC".into()]].concat();
+        }
+        connection.awaited.extend(vec![None; lines.len() - 1]);
+        connection.awaited.push_back(Some(self.history.len()));
+        lines.into_iter().for_each(|line| self.threads.send(cx, connection.id, line));
+        let (sent, outcome) = (cx.cluster.now, Outcome::Unknown);
+        self.history.push((lane, Operation { connection: connection.id, commands, is_exec, sent, outcome }));
     }
 
     fn create_keyspace(&self, cx: &mut Context<'_>, node: NodeIndex) {
@@ -121,17 +144,18 @@ impl Pipelines {
         cx.cluster.deliver(cx.cluster.now, node, Input::AlterKeyspace(request));
     }
 
-    fn serve(&mut self, cx: &mut Context<'_>, place: usize) {
-        let Some((_, connection)) = &mut self.connections[place] else { return };
-        for output in connection.advance(&mut self.random) {
-            match output {
-                Output::Request(ticket, op) => {
-                    cx.submit(connection.node, self.requests.add((place, ticket)), KEYSPACE, op)
-                }
-                Output::Answer(sequence, answer) => {
-                    let (_, operation) = &mut self.history[sequence as usize];
+    /// Enters the answers into the history, and ends the connections that have all of theirs.
+    fn take_answers(&mut self, cx: &Context<'_>) {
+        for place in &mut self.connections {
+            let Some(connection) = place else { continue };
+            while let Some(answer) = self.threads.take_answer(connection.id) {
+                if let Some(index) = connection.awaited.pop_front().expect("each answer has its command") {
+                    let (_, operation) = &mut self.history[index];
                     operation.outcome = outcome_of(&answer, operation.is_exec, cx.cluster.now);
                 }
+            }
+            if let Some(ended) = place.take_if(|it| it.awaited.is_empty()) {
+                self.threads.remove(ended.id);
             }
         }
     }
@@ -168,8 +192,11 @@ fn outcome_of(answer: &[u8], is_exec: bool, now: Micros) -> Outcome {
 }
 
 impl Workload for Pipelines {
-    fn tick(&mut self, cx: &mut Context<'_>, _: Timer) {
-        if cx.cluster.load > 0 {
+    fn tick(&mut self, cx: &mut Context<'_>, timer: Timer) {
+        if let Timer::Timeout(node) = timer {
+            self.threads.tick(cx, NodeIndex(node as u8));
+            self.take_answers(cx);
+        } else if cx.cluster.load > 0 {
             // Pipelines come in bursts, so that they meet each other.
             let pause_max = if self.random.chance(1, 5) { 300_000 } else { 2_000 };
             cx.tick_after(Micros(self.random.between(1, pause_max)));
@@ -179,26 +206,24 @@ impl Workload for Pipelines {
     }
 
     fn on_reply(&mut self, cx: &mut Context<'_>, number: u32, reply: Reply) {
-        let Some((place, ticket)) = self.requests.take(number) else { return };
-        if let Some((_, connection)) = &mut self.connections[place] {
-            connection.on_reply(ticket, reply, &mut self.random);
-        }
-        self.serve(cx, place);
+        self.threads.on_reply(cx, number, reply);
     }
 
-    fn on_crash(&mut self, _: &mut Context<'_>, node: NodeIndex) {
-        for (place, connection) in self.connections.iter_mut().enumerate() {
-            if let Some((_, lost)) = connection.take_if(|(_, it)| it.node == node) {
-                lost.waiting().for_each(|it| self.history[it as usize].1.outcome = Outcome::NotDone);
-                self.requests.retain(|(of, _)| *of != place);
-            }
+    fn on_line(&mut self, cx: &mut Context<'_>, action: &Action) {
+        self.threads.on_line(cx, action);
+    }
+
+    fn on_crash(&mut self, cx: &mut Context<'_>, node: NodeIndex) {
+        self.threads.on_crash(cx, node);
+        self.take_answers(cx);
+        for lost in self.connections.iter_mut().filter_map(|place| place.take_if(|it| it.node == node)) {
+            lost.awaited.iter().flatten().for_each(|index| self.history[*index].1.outcome = Outcome::NotDone);
+            self.threads.remove(lost.id);
         }
     }
 
     fn check(&mut self, cx: &mut Context<'_>, _: &Audits) {
-        if self.connections.iter().flatten().any(|(_, it)| it.open_count() > 0)
-            && self.requests.oldest().is_none()
-        {
+        if self.connections.iter().any(Option::is_some) && !self.threads.has_requests() {
             cx.report(Checker::C12, "a pipelined command has no answer, and no request is in flight".into());
         }
         for lane in 0..if cx.cluster.is_loss_allowed { 0 } else { self.lane_count } {

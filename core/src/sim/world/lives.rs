@@ -5,6 +5,7 @@ use super::World;
 use crate::base::trace::Kind;
 use crate::base::{Bug, Micros};
 use crate::control::{self, Birth, Start};
+use crate::data::Since;
 use crate::lsm;
 use crate::node::Input;
 use crate::sim::checkers::Check;
@@ -199,7 +200,7 @@ impl World {
         host.wake = None;
         for arrival in host.inbox.iter_mut().filter(|_| notices_pause) {
             if let Arrival::Input(Input::Request { request, .. }) = arrival {
-                request.since = Some(since);
+                request.since.get_or_insert(Since::pause(since));
             }
         }
         self.wake(node);

@@ -5,11 +5,11 @@ use crate::admin::http::response::{bad, problem};
 use crate::admin::state::Admin;
 use crate::api::entry::NO_SUCH_KEY;
 use crate::command::reply_bytes;
-use crate::reactor::NOT_BEGUN;
 use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::KeyspaceId;
+use kvorum_core::command::NOT_BEGUN;
 use kvorum_core::data::{Op, Refusal, Reply, WriteReply};
 
 pub const OLD: Refusal = Refusal::TryAgain("the node was paused, so this request may be stale");

@@ -3,9 +3,11 @@
 
 use super::Admin;
 use crate::host::disk::Disk;
-use crate::reactor::{Calls, Mail, NOT_BEGUN, ShardMail, ShardTables, unanswered};
+use crate::reactor::{Calls, Mail, ShardMail, ShardTables};
 use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
+use kvorum_core::command::connection::KeyAccess;
+use kvorum_core::command::{NOT_BEGUN, unanswered};
 use kvorum_core::control::Snapshot as ControlSnapshot;
 use kvorum_core::data::{Copies, HintCount, Op, Reply, Shard, ShardPicture, Snapshot};
 use kvorum_core::lsm::{Error as EngineError, Stats as EngineStats};
@@ -30,7 +32,8 @@ impl Admin {
         // A search asks every partition, and would dwarf the clients' requests.
         let count = ops.iter().filter(|op| !matches!(op, Op::Scan { .. })).count();
         self.request_count.fetch_add(count as u64, Ordering::Relaxed);
-        let unanswered: Vec<Reply> = ops.iter().map(|op| Reply::Refused(unanswered(op))).collect();
+        let unanswered: Vec<Reply> =
+            ops.iter().map(|op| Reply::Refused(unanswered(KeyAccess::of(op).writes))).collect();
         let until = Instant::now() + BEGIN_MAX;
         let (sender, receiver) = oneshot::channel();
         let done = Box::new(move |replies| {

@@ -4,10 +4,11 @@ use super::Next;
 use crate::command::arguments::{CommandError, arity_of, err, integer, is, syntax, unknown_subcommand};
 use crate::command::client::{ClientInfo, ListedClient};
 use crate::command::node::NodeFacts;
-use crate::command::session::{ReplyMode, Session};
+use crate::command::session::Session;
 use crate::command::table::Spec;
 use crate::host::resp::{Args, Replies};
 use kvorum_core::command::Interruption;
+use kvorum_core::command::ReplyMode;
 use std::sync::Arc;
 
 /// A name that fits a line of `CLIENT LIST`.

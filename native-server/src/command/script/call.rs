@@ -6,7 +6,6 @@ use super::value::Value;
 use super::{Script, Scripts, lua};
 use crate::command::arguments::{CommandError, err, integer, is};
 use crate::command::census::Census;
-use crate::command::copies;
 use crate::command::description::unsupported;
 use crate::command::local::ServerInfo;
 use crate::command::messages::publication_of;
@@ -18,6 +17,7 @@ use crate::shared::access::User;
 use crate::shared::pubsub::{Channels, Publication};
 use bytes::{Bytes, BytesMut};
 use kvorum_core::base::KeyspaceId;
+use kvorum_core::command::check_wait_arguments;
 use kvorum_core::command::{begin_answer, script_call};
 use kvorum_core::data::{Refusal, call_from_script};
 use kvorum_core::value::{self, Call, Draft, Interpreter, Item, Response, Stop};
@@ -246,7 +246,7 @@ impl Commands<'_, '_> {
             }
             // What a script writes has no copy before the script ends.
             (Verb::Wait | Verb::WaitAof, _) => {
-                copies::check_arguments(spec.verb, args().as_args(), 0)?;
+                check_wait_arguments(spec.verb, args().as_args(), 0)?;
                 Ok(match spec.verb {
                     Verb::Wait => Response::Integer(0),
                     _ => Response::of(&[Item::Array(2), Item::Integer(0), Item::Integer(0)]),

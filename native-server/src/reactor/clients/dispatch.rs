@@ -1,34 +1,22 @@
-//! Reads the commands of one connection at a time, and starts what each command's plan says. The [`Dispatcher`] is the
-//! state that this changes beside the connection and the outbox.
+//! Reads, parses and plans the commands of one connection at a time, and hands them to the core's machine of that
+//! connection. The [`Dispatcher`] is the state that this changes beside the connection and the outbox.
 
+use super::Connections;
 use super::held::HeldAnswers;
-use super::requests::{publish_next, start_task};
-use super::{Connections, batches, queued};
-use crate::command::{
-    AdminCall, Answer, CommandId, Plan, Session, Task, Verb, find, is_wait, plan, plan_plain, scope_of,
-    with_room,
-};
+use crate::command::{AdminCall, CommandId, Plan, Session, Verb, find, plan, plan_plain};
 use crate::host::resp::{Args, Limits, Replies, Step};
-use crate::reactor::connection::{
-    Blocked, Connection, Deferred, Effect, Pending, Queued, Timing, take_silence,
-};
+use crate::reactor::connection::{Blocked, Connection};
 use crate::reactor::context::Context;
-use crate::reactor::large::{LargeWrites, large_bytes};
 use crate::reactor::mailbox::Caller;
-use crate::reactor::read_turns::Reader;
 use crate::reactor::shared::bump;
-use crate::reactor::stats::{Family, Stats};
+use crate::reactor::stats::Stats;
 use crate::reactor::work_list::WorkList;
-use kvorum_core::base::{Micros, hash_key};
-use kvorum_core::command::{Scope, Work, is};
-use kvorum_core::data::Op;
-use kvorum_core::value;
+use kvorum_core::base::Micros;
+use kvorum_core::command::Route;
 use std::io::ErrorKind;
 
 /// Bytes read from one client in one turn; the rest waits for the next.
 const TURN_BYTES: usize = 256 << 10;
-/// A larger command is not queued: its connection reads no more until it has started.
-const QUEUED_BYTES_MAX: usize = 256 << 10;
 
 /// What is done with commands.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -48,10 +36,7 @@ pub struct Dispatcher {
     pub dirty: WorkList,
     /// Connections that had to stop parsing or reading, and may continue.
     pub ready: WorkList,
-    pub large: LargeWrites,
     pub held: HeldAnswers,
-    /// Commands answered in this turn.
-    pub answered: Vec<Timing>,
     /// Commands started in this turn.
     pub command_count: u32,
     /// Connections that are closing after a protocol error.
@@ -77,6 +62,7 @@ impl Dispatcher {
             match connection.read(cx.now, &mut scratch) {
                 Ok([]) => {}
                 Ok(bytes) => {
+                    cx.is_now_stale = true;
                     bytes_left = bytes_left.saturating_sub(bytes.len());
                     let used =
                         if connection.input.is_empty() { self.parse(cx, connection, bytes) } else { 0 };
@@ -87,17 +73,21 @@ impl Dispatcher {
                 }
                 // Only TLS fails with this kind.
                 Err(error) if error.kind() == ErrorKind::InvalidData => {
-                    let address = connection.session.info.addr.ip();
+                    let address = connection.client.session.info.addr.ip();
                     let line = format!("no TLS connection with client {address}: {error}");
                     cx.shared.settings.access.log_refusal(line);
                     connection.abort();
                 }
-                Err(_) => connection.on_socket_error(),
+                Err(_) => connection.on_read_error(),
             }
         }
         if connection.may_start_queued() {
             let was_stopped = !connection.may_parse();
-            self.start_queued(cx, connection);
+            while connection.may_start_queued()
+                && connection.drive(cx, |commands, driver| commands.start_queued(driver))
+            {
+                self.after_answer(connection);
+            }
             if was_stopped && connection.may_parse() {
                 self.parse_buffered(cx, connection);
             }
@@ -126,8 +116,11 @@ impl Dispatcher {
     fn parse(&mut self, cx: &mut Context<'_>, connection: &mut Connection, bytes: &[u8]) -> usize {
         let mut at = 0;
         while at < bytes.len() && connection.may_parse() {
-            let limits =
-                if connection.session.login().is_some() { &self.limits } else { &Limits::OF_STRANGERS };
+            let limits = if connection.client.session.login().is_some() {
+                &self.limits
+            } else {
+                &Limits::OF_STRANGERS
+            };
             match connection.parser.parse(&bytes[at..], limits) {
                 Step::More { consumed } => {
                     at += consumed;
@@ -135,15 +128,15 @@ impl Dispatcher {
                 }
                 Step::Command { consumed } => {
                     let arguments = connection.parser.lend();
-                    if connection.pipeline.count() > 0
-                        && waits_for_earlier(connection, arguments.of(&bytes[at..]))
-                    {
-                        connection.block(Blocked::Deferred(Deferred::Unparsed));
-                    } else if self.mode != Mode::Loading {
-                        self.command(cx, connection, arguments.of(&bytes[at..]));
-                        at += consumed;
-                    } else if answer_while_loading(cx, connection, arguments.of(&bytes[at..])) {
-                        at += consumed;
+                    let args = arguments.of(&bytes[at..]);
+                    let verb = || find(args.get(0)).map(|spec| spec.verb);
+                    if connection.commands.may_plan(&connection.client.session, args, verb) {
+                        if self.mode != Mode::Loading {
+                            self.command(cx, connection, args);
+                            at += consumed;
+                        } else if answer_while_loading(cx, connection, args) {
+                            at += consumed;
+                        }
                     }
                     connection.parser.take_back(arguments);
                 }
@@ -167,148 +160,72 @@ impl Dispatcher {
                 }
             }
         }
-        connection.session.info.note_command(connection.latest_row, cx.now.wall);
+        connection.client.session.info.note_command(connection.client.latest_row, cx.now.wall);
         at
     }
 
     fn command(&mut self, cx: &mut Context<'_>, connection: &mut Connection, args: Args<'_>) {
         self.command_count += 1;
-        if let Some((command, op, answer)) = plan_plain(args, &connection.session) {
+        if let Some((command, op, answer)) = plan_plain(args, &connection.client.session) {
             bump(&cx.counters.commands[command.index()].received, 1);
-            connection.latest_row = Some(command.into());
-            if command == CommandId::SET {
-                note_write(cx, connection, None);
-            }
-            connection.latest.set(Some(command), args);
+            connection.client.latest_row = Some(command.into());
+            connection.client.latest.set(Some(command), args);
             if !cx.shared.settings.monitors.is_empty() {
-                show_to_monitors(cx, &connection.session, command, args);
+                show_to_monitors(cx, &connection.client.session, command, args);
             }
-            return self.ask_or_defer(cx, connection, op, answer);
+            let may_write = command == CommandId::SET;
+            return connection
+                .drive(cx, |commands, driver| commands.submit_request(driver, op, answer, may_write));
         }
+        cx.refresh_now();
         // What was published before the command comes before its answer.
-        if connection.session.subscriptions().is_some() || connection.session.tracking.is_some() {
+        if connection.client.session.subscriptions().is_some() || connection.client.session.tracking.is_some()
+        {
             self.deliver(cx, connection);
             if connection.is_broken() {
                 return;
             }
         }
         let (stats, now_ms) = (&cx.shared.stats, cx.now.wall.as_millis());
-        let sequence = connection.pipeline.next_sequence();
-        let ((command, row), what) =
-            connection.pipeline.plan(&mut connection.session, stats, |session, out| {
-                let begin = out.position();
-                let (command, what) = plan(args, session, cx, now_ms, out);
-                let row = command.map(|command| command.spec().row_for(args.get(1)));
-                if row.is_some() || !session.is_sentinel() {
-                    cx.counters.count_command(row, args.len(), out.error_at(begin));
-                }
-                // A command that is refused may be a mistyped one with a password.
-                if !cx.shared.settings.monitors.is_empty()
-                    && let Some(command) = command.filter(|_| out.error_at(begin).is_none())
-                {
-                    show_to_monitors(cx, session, command, args);
-                }
-                ((command, row), what)
-            });
-        connection.latest_row = row;
-        self.held.on_planned(cx, connection, sequence);
-        match &what {
-            _ if !command.is_some_and(|command| command.spec().may_write) => {}
-            Plan::Ask { op: Op::Put { w, .. } | Op::Delete { w, .. }, .. } => note_write(cx, connection, *w),
-            Plan::Ask { .. } => note_write(cx, connection, None),
-            Plan::Run(task) if task.step().is_none_or(|step| step.may_write()) => {
-                note_write(cx, connection, None)
+        let sequence = connection.commands.answers.next_sequence();
+        let ((command, row), what) = connection.plan(stats, |session, out| {
+            let begin = out.position();
+            let (command, what) = plan(args, session, cx, now_ms, out);
+            let row = command.map(|command| command.spec().row_for(args.get(1)));
+            if row.is_some() || !session.is_sentinel() {
+                cx.counters.count_command(row, args.len(), out.error_at(begin));
             }
-            _ => {}
-        }
-        connection.latest.set(command, args);
-        connection.pipeline.set_gathered(connection.session.multi.answer_bytes());
+            // A command that is refused may be a mistyped one with a password.
+            if !cx.shared.settings.monitors.is_empty()
+                && let Some(command) = command.filter(|_| out.error_at(begin).is_none())
+            {
+                show_to_monitors(cx, session, command, args);
+            }
+            ((command, row), what)
+        });
+        connection.client.latest_row = row;
+        self.held.on_planned(cx, connection, sequence);
+        connection.client.latest.set(command, args);
+        connection.set_gathered(connection.client.session.multi.answer_bytes());
+        let may_write = command.is_some_and(|command| command.spec().may_write);
+        let mut submit = |connection: &mut Connection, route| {
+            connection.drive(cx, |commands, driver| commands.submit(driver, route, may_write))
+        };
         match what {
             Plan::Answered | Plan::Pushed => {
-                self.answered.extend(command.map(|_| connection.timing(cx.now, None)))
+                cx.answered.extend(command.map(|_| connection.client.timing(cx.now, None)))
             }
             Plan::Wait(admin_call) => begin_admin_call(cx, connection, *admin_call),
             Plan::AnsweredAndClose => connection.close(),
             Plan::HangUp => {
                 connection.abort();
-                cx.notices.hung_up_on_http(cx.now.mono, connection.session.info.addr);
+                cx.notices.hung_up_on_http(cx.now.mono, connection.client.session.info.addr);
             }
-            Plan::Ask { op, .. } if connection.read_size.may_be_large() && needs_room(&op) => {
-                with_room(&op).into_iter().for_each(|task| run_or_defer(cx, connection, task));
-            }
-            Plan::Ask { op, answer } => self.ask_or_defer(cx, connection, op, answer),
+            Plan::Ask { op, answer } => submit(connection, Route::Ask { op, answer }),
             Plan::Run(task) => {
                 connection.count_task_arguments(args.len());
-                run_or_defer(cx, connection, task);
+                submit(connection, Route::Run(task));
             }
-        }
-    }
-
-    /// Starts the deferred command of a connection, if all commands before it are answered.
-    pub fn start_deferred(&mut self, cx: &mut Context<'_>, connection: &mut Connection) {
-        match connection.take_deferred() {
-            Some(Deferred::Request(op, answer)) => self.ask_or_defer(cx, connection, op, answer),
-            Some(Deferred::Task(task)) => run_or_defer(cx, connection, task),
-            Some(Deferred::Unparsed) | None => {}
-        }
-    }
-
-    /// Starts the waiting commands whose turn has come.
-    #[inline(never)]
-    fn start_queued(&mut self, cx: &mut Context<'_>, connection: &mut Connection) {
-        while connection.may_start_queued() {
-            if cx.publishing.is_behind() && connection.pipeline.may_publish() {
-                return cx.publishing.add_waiting(connection.place());
-            }
-            if publish_next(cx, connection, &mut self.answered) {
-                self.after_answer(connection);
-            } else if connection.pipeline.is_batch_due() {
-                return batches::start(cx, connection);
-            } else {
-                return queued::start(cx, connection);
-            }
-        }
-    }
-
-    /// Starts or queues a request, unless it has a large value and has to wait.
-    #[inline(always)] // Saves copies of the request.
-    fn ask_or_defer(&mut self, cx: &mut Context<'_>, connection: &mut Connection, op: Op, answer: Answer) {
-        let (scope, effect, large) = (scope_of(&connection.session, cx), Effect::of(&op), large_bytes(&op));
-        let (mut hash, mut waits) = (0, false);
-        let is_deferred = if scope == Scope::Nothing {
-            hash = op.key().map_or(0, |key| hash_key(key) as u32);
-            waits = !connection.pipeline.queue.is_empty() || queued::must_wait(connection, effect, hash);
-            waits && op.carried_bytes() > QUEUED_BYTES_MAX
-        } else {
-            // It must not hold its turn among the large writes while it waits in a lane.
-            let pipeline = &connection.pipeline;
-            large > 0
-                && !(pipeline.has_no_requests() && pipeline.lanes.is_free_for(scope, &op, pipeline.window()))
-        };
-        if is_deferred || (large > 0 && !self.large.may_begin(cx.now.mono, connection.place(), large)) {
-            return connection.block(Blocked::Deferred(Deferred::Request(op, answer)));
-        }
-        if cx.throttled.is_on() && effect.writes() {
-            throttle(cx, connection, &op);
-        }
-        let (protocol, keyspace) = (connection.session.protocol, connection.session.keyspace);
-        let is_silent = take_silence(&mut connection.session);
-        let timing = connection.timing(cx.now, Some(Family::of(&op)));
-        let pending =
-            Pending::Request { answer, timing, protocol, is_silent, effect, hash, keyspace, read: None };
-        let sequence = connection.pipeline.push(pending);
-        if large > 0 {
-            connection.pipeline.add_large(sequence, large);
-        }
-        if scope != Scope::Nothing {
-            connection.pipeline.lanes.push(sequence, scope, Work::Request(op));
-            if large > 0 {
-                batches::start(cx, connection);
-            }
-        } else if waits {
-            queued::push(cx, connection, Queued { sequence, op, hash });
-        } else {
-            queued::send(cx, connection, sequence, op, hash);
         }
     }
 
@@ -316,7 +233,8 @@ impl Dispatcher {
     #[inline(always)]
     pub fn after_answer(&mut self, connection: &Connection) {
         self.dirty.add(connection.place());
-        if connection.may_start_deferred() || connection.may_start_queued() || connection.may_continue() {
+        if connection.commands.is_deferred_due() || connection.may_start_queued() || connection.may_continue()
+        {
             self.ready.add(connection.place());
         }
     }
@@ -340,16 +258,6 @@ impl Dispatcher {
     }
 }
 
-/// Notes for `WAIT` that a write begins, with its own `W` if it has one.
-#[inline(always)]
-fn note_write(cx: &Context<'_>, connection: &mut Connection, votes: Option<u8>) {
-    let session = &mut connection.session;
-    session.last_write.has_failed &= connection.pipeline.count() > 0;
-    if let Some(view) = &cx.view {
-        session.last_write.begin(&view.topology, session.keyspace, votes);
-    }
-}
-
 #[cold]
 fn show_to_monitors(cx: &Context<'_>, session: &Session, command: CommandId, args: Args<'_>) {
     if !session.is_sentinel() {
@@ -361,92 +269,11 @@ fn show_to_monitors(cx: &Context<'_>, session: &Session, command: CommandId, arg
     }
 }
 
-#[cold]
-fn throttle(cx: &mut Context<'_>, connection: &mut Connection, op: &Op) {
-    if let Some(until) = cx.throttled.book(cx.shared, cx.now.mono, Reader::Client(connection.place()), op) {
-        connection.block(Blocked::Throttled { since: cx.now, until });
-    }
-}
-
-/// Whether a command is planned only when all earlier ones are answered.
-#[inline(always)]
-fn waits_for_earlier(connection: &Connection, args: Args<'_>) -> bool {
-    let has_queued = || connection.pipeline.has_queued() || connection.pipeline.has_unstarted();
-    !matches!(args.get(0), b"GET" | b"get" | b"SET" | b"set")
-        && (is_wait(args) || (has_queued() && !may_be_planned_early(args, &connection.session)))
-}
-
-/// Whether a command does nothing while it is planned that a queued one could notice, and shows nothing of one.
-#[inline(never)]
-fn may_be_planned_early(args: Args<'_>, session: &Session) -> bool {
-    use Verb::*;
-    find(args.get(0)).is_some_and(|spec| match spec.verb {
-        Data | Object | XGroup | XInfo | Keys | DbSize | RandomKey | FlushDb => true,
-        Multi | Exec | Discard | Watch | Unwatch | Eval | EvalSha | EvalRo | EvalShaRo => true,
-        Publish | SPublish | Ping | Echo | Asking => true,
-        Select => value::integer(args.get(1)) == Some(session.keyspace.0.into()),
-        Client => is(args.get(1), "caching") || is(args.get(1), "reply"),
-        _ => false,
-    })
-}
-
-/// Whether a request answers with data that it removes or replaces. It cannot be repeated if there is no room for that.
-fn needs_room(op: &Op) -> bool {
-    op.only_call().is_some_and(|call| match call.effect {
-        value::Effect::Takes => true,
-        // Large writes take turns already, and hold room for their own value.
-        value::Effect::Exchanges => large_bytes(op) == 0,
-        _ => false,
-    })
-}
-
-/// Queues a small step or message. Starts any other task, unless it has to wait for earlier commands.
-fn run_or_defer(cx: &mut Context<'_>, connection: &mut Connection, mut task: Box<Task>) {
-    task.set_keyspace(connection.session.keyspace);
-    let scope = scope_of(&connection.session, cx);
-    if let Some(step) = task.step()
-        && scope != Scope::Nothing
-        && step.message_bytes() as usize <= QUEUED_BYTES_MAX
-    {
-        if cx.throttled.is_on() && step.may_write() {
-            throttle(cx, connection, &Op::Run(Box::new(step.clone())));
-        }
-        let sequence = push_task(cx, connection, Some(Family::Other));
-        return connection.pipeline.lanes.push(sequence, scope, Work::Task(task));
-    }
-    if let Some(message) = task.publication()
-        && connection.pipeline.count() > 0
-        && message.byte_count() <= QUEUED_BYTES_MAX
-    {
-        let sequence = push_task(cx, connection, None);
-        return connection.pipeline.queue_message(sequence, message.clone());
-    }
-    if connection.pipeline.count() > 0 {
-        return connection.block(Blocked::Deferred(Deferred::Task(task)));
-    }
-    if cx.publishing.is_behind() && task.may_publish() {
-        cx.publishing.add_waiting(connection.place());
-        return connection.block(Blocked::Deferred(Deferred::Task(task)));
-    }
-    if let Some(publication) = task.publication() {
-        let count = cx.publishing.publish(cx.shared, publication.clone());
-        return connection.say(&cx.shared.stats, |_, out| out.integer(count as i64));
-    }
-    let sequence = push_task(cx, connection, Some(Family::Other));
-    start_task(cx, connection, sequence, task);
-}
-
-/// Gives the task that was planned last its place among the answers.
-fn push_task(cx: &Context<'_>, connection: &mut Connection, family: Option<Family>) -> u32 {
-    let (protocol, is_silent) = (connection.session.protocol, take_silence(&mut connection.session));
-    connection.pipeline.push(Pending::Task { timing: connection.timing(cx.now, family), protocol, is_silent })
-}
-
 /// Hands an admin call to the admin thread. The client's next commands wait for its end.
 #[cold]
 fn begin_admin_call(cx: &Context<'_>, connection: &mut Connection, admin_call: AdminCall) {
     connection.block(Blocked::AdminCall);
-    let caller = Caller { address: connection.session.info.address, since: cx.shared.clock.now() };
+    let caller = Caller { address: connection.client.session.info.address, since: cx.shared.clock.now() };
     if cx.shared.admin_calls.send((caller, admin_call)).is_err() {
         connection.abort();
     }
@@ -460,7 +287,7 @@ fn answer_while_loading(cx: &Context<'_>, connection: &mut Connection, args: Arg
     // `PING` gets `-LOADING` too, because clients send it to learn whether the node can be used. `WATCH` reads versions.
     let needs_data = find(args.get(0))
         .is_some_and(|spec| matches!(spec.verb, Verb::Ping | Verb::Watch) || !spec.has_flag("loading"));
-    let ((), what) = connection.pipeline.plan(&mut connection.session, &Stats::default(), |session, out| {
+    let ((), what) = connection.plan(&Stats::default(), |session, out| {
         if !needs_data || session.login().is_none() {
             match plan(args, session, cx, cx.now.wall.as_millis(), out).1 {
                 Plan::Ask { .. } | Plan::Run(_) => {}

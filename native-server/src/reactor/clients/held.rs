@@ -27,9 +27,9 @@ impl HeldAnswers {
     /// Must follow the planning of a command, which was to get that sequence.
     #[inline]
     pub fn on_planned(&mut self, cx: &Context<'_>, connection: &mut Connection, sequence: u32) {
-        if std::mem::take(&mut connection.session.awaits_members) {
+        if std::mem::take(&mut connection.client.session.awaits_members) {
             let ticket = cx.shared.confirmations.request(&cx.shared.mailboxes);
-            let client = connection.session.info.address;
+            let client = connection.client.session.info.address;
             self.0.push_back(Held { ticket, until: cx.now.mono + WAIT_MAX, client, sequence });
         }
     }
@@ -46,7 +46,7 @@ pub fn release(cx: &Context<'_>, connections: &mut Connections, dispatcher: &mut
         |held: &mut Held| held.until <= cx.now.mono || cx.shared.confirmations.is_confirmed(held.ticket);
     while let Some(Held { client, sequence, .. }) = dispatcher.held.0.pop_front_if(is_over) {
         if let Some(connection) = find(connections, client.place, client.id) {
-            connection.pipeline.release(sequence);
+            connection.commands.answers.release(sequence);
             dispatcher.after_answer(connection);
         }
     }

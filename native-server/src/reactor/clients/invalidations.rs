@@ -4,7 +4,7 @@
 //! So it waits for the answers of all commands that were planned before it.
 
 use crate::host::resp::Protocol;
-use crate::reactor::connection::{Blocked, Connection, Deferred};
+use crate::reactor::connection::Connection;
 use crate::reactor::context::Context;
 use crate::reactor::mailbox::Mail;
 use crate::shared::access::KeyUse;
@@ -15,36 +15,35 @@ use crate::shared::tracking::{Invalidation, UNSENT_BYTES_MAX};
 #[cold]
 pub fn deliver(cx: &Context<'_>, connection: &mut Connection) {
     // A deferred command has no sequence yet.
-    let is_deferred =
-        matches!(connection.blocked(), Blocked::Deferred(Deferred::Request(..) | Deferred::Task(_)));
-    while let Some(tracking) = &mut connection.session.tracking {
+    let is_deferred = connection.commands.deferred_route().is_some();
+    while let Some(tracking) = &mut connection.client.session.tracking {
         match tracking.tracker.take(tracking.held.1.is_empty() && !is_deferred) {
             Ok(taken) if taken.is_empty() => {}
-            Ok(taken) => tracking.held = (connection.pipeline.next_sequence(), taken),
+            Ok(taken) => tracking.held = (connection.commands.answers.next_sequence(), taken),
             Err(loss) => return disconnect(cx, connection, loss),
         }
         // A blocking command starts when all before it are answered.
-        let is_due =
-            !connection.pipeline.has(tracking.held.0.wrapping_sub(1)) || (tracking.may_block && !is_deferred);
+        let is_due = !connection.commands.answers.has(tracking.held.0.wrapping_sub(1))
+            || (tracking.may_block && !is_deferred);
         if tracking.held.1.is_empty() || !is_due {
             return;
         }
         let (mut due, redirect) = (std::mem::take(&mut tracking.held.1), tracking.options.redirect);
         tracking.is_redirect_broken = redirect.is_some_and(|to| !cx.shared.has_client(to.id));
         let is_redirect_broken = tracking.is_redirect_broken;
-        if tracking.options.is_broadcast && connection.session.is_restricted() {
-            let (login, read) = (connection.session.login(), KeyUse { reads: true, writes: false });
+        if tracking.options.is_broadcast && connection.client.session.is_restricted() {
+            let (login, read) = (connection.client.session.login(), KeyUse { reads: true, writes: false });
             due.iter_mut()
                 .for_each(|keys| keys.retain(|key| login.is_some_and(|it| it.user.may_use(key, read))));
             due.retain(|keys| !keys.is_empty());
         }
         match redirect {
-            None if connection.session.protocol == Protocol::V3 => push(cx, connection, &due),
+            None if connection.client.session.protocol == Protocol::V3 => push(cx, connection, &due),
             Some(to) if !is_redirect_broken => {
                 cx.shared.mailboxes[to.thread].send(Mail::Invalidations(to, due))
             }
-            Some(to) if connection.session.protocol == Protocol::V3 && has_room(cx, connection) => {
-                connection.pipeline.push_message(Protocol::V3, 0, |out| {
+            Some(to) if connection.client.session.protocol == Protocol::V3 && has_room(cx, connection) => {
+                connection.commands.answers.push_message(Protocol::V3, 0, |out| {
                     out.push(2);
                     out.bulk(b"tracking-redir-broken");
                     out.integer(to.id as i64);
@@ -57,14 +56,14 @@ pub fn deliver(cx: &Context<'_>, connection: &mut Connection) {
 
 /// Appends invalidations. In RESP2 only a subscriber can take them.
 pub fn push(cx: &Context<'_>, connection: &mut Connection, all: &[Invalidation]) {
-    let protocol = connection.session.protocol;
+    let protocol = connection.client.session.protocol;
     let head: &[&[u8]] = match protocol {
         Protocol::V3 => &[b"invalidate"],
-        _ if connection.session.only_listens() => &[b"message", b"__redis__:invalidate"],
+        _ if connection.client.session.only_listens() => &[b"message", b"__redis__:invalidate"],
         _ => return,
     };
     if has_room(cx, connection) {
-        connection.pipeline.push_message(protocol, 0, |out| {
+        connection.commands.answers.push_message(protocol, 0, |out| {
             for keys in all {
                 out.push(head.len() + 1);
                 head.iter().for_each(|word| out.bulk(word));
@@ -78,7 +77,7 @@ pub fn push(cx: &Context<'_>, connection: &mut Connection, all: &[Invalidation])
 /// Cuts off a client that has left too much unread.
 fn has_room(cx: &Context<'_>, connection: &mut Connection) -> bool {
     if !connection.is_broken()
-        && connection.pipeline.output_bytes() > UNSENT_BYTES_MAX
+        && connection.commands.answers.held_bytes() > UNSENT_BYTES_MAX
         && !connection.make_room(1, false)
     {
         disconnect(cx, connection, Loss::Overflow);
@@ -90,12 +89,13 @@ fn disconnect(cx: &Context<'_>, connection: &mut Connection, loss: Loss) {
     if loss == Loss::Overflow {
         tracing::warn!(
             "client {} is cut off: it has too many unread invalidations",
-            connection.session.info.addr
+            connection.client.session.info.addr
         );
         cx.shared.settings.budget.count_cut_off();
     }
     // A client that redirects empties its cache when that other connection ends.
-    if let Some(to) = connection.session.tracking.take().and_then(|tracking| tracking.options.redirect) {
+    if let Some(to) = connection.client.session.tracking.take().and_then(|tracking| tracking.options.redirect)
+    {
         cx.shared.mailboxes[to.thread].send(Mail::Kill(to));
     }
     connection.abort();

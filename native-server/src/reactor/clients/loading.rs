@@ -7,9 +7,9 @@ use super::dispatch::Dispatcher;
 use super::{Connections, find};
 use crate::reactor::connection::{Blocked, Connection};
 use crate::reactor::context::Context;
-use crate::reactor::pause::PausedSince;
 use crate::reactor::shared::LISTENING;
 use kvorum_core::base::Micros;
+use kvorum_core::command::connection::Pause;
 
 /// How long a command waits for the node. Clients do not notice a shorter start, and in a longer one their retries are slowed down.
 const START_TIMEOUT: Micros = Micros::from_millis(250);
@@ -42,7 +42,7 @@ struct EarlyClient {
 impl EarlyClients {
     pub fn add(&mut self, connection: &mut Connection) {
         connection.block(Blocked::Start);
-        let (place, id) = (connection.place(), connection.session.info.id);
+        let (place, id) = (connection.place(), connection.client.session.info.id);
         self.clients.push(EarlyClient { place, id, answered: (0, false), due: None, since: Micros(0) });
     }
 
@@ -69,11 +69,11 @@ impl EarlyClients {
                 (early.due, early.since) = (Some(due), now.wall);
             }
             if is_released {
-                connection.session.refresh(&cx.shared.settings.access);
+                connection.client.session.refresh(&cx.shared.settings.access);
                 connection.unblock();
                 if !connection.input.is_empty() {
                     // The client may have given up on these commands, as after a pause of the node.
-                    connection.set_paused(PausedSince::from(early.since, now));
+                    connection.commands.on_pause(now, Pause::ending(early.since, now), false);
                 }
                 dispatcher.ready.add(early.place);
             } else if self.release_at.is_none() && early.due.is_some_and(|due| due <= now.mono) {

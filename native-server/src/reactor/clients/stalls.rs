@@ -46,7 +46,7 @@ struct Watched {
 }
 
 fn needs_watching(connection: &Connection) -> bool {
-    connection.allowance().taken_bytes() > 0 || connection.pipeline.backlog() > 0
+    connection.allowance().taken_bytes() > 0 || connection.backlog() > 0
 }
 
 impl Stalls {
@@ -59,7 +59,7 @@ impl Stalls {
         if self.watched.is_empty() {
             self.checked_at = now;
         }
-        let (place, id) = (connection.place(), connection.session.info.id);
+        let (place, id) = (connection.place(), connection.client.session.info.id);
         self.watched.push(Watched { place, id, moved: connection.moved_bytes(), ..Watched::default() });
     }
 
@@ -79,7 +79,7 @@ impl Stalls {
         self.watched.retain_mut(|watched| {
             let Some(connection) = find(connections, watched.place, watched.id) else { return false };
             // A client that has not logged in gets nothing beyond its share.
-            let reads_ahead = watched.check(connection, step) && connection.session.login().is_some();
+            let reads_ahead = watched.check(connection, step) && connection.client.session.login().is_some();
             if reads_ahead && connection.stall_watch != StallWatch::ReadsAhead {
                 dispatcher.ready.add(watched.place);
             }
@@ -105,7 +105,7 @@ impl Watched {
     fn check(&mut self, connection: &Connection, step: Duration) -> bool {
         let before = std::mem::replace(&mut self.moved, connection.moved_bytes());
         let mut has_moved = before != self.moved;
-        let is_full = connection.pipeline.backlog() > 0;
+        let is_full = connection.backlog() > 0;
         self.full += step;
         if !is_full {
             (self.full, self.delivered) = (Duration::ZERO, None);
@@ -127,13 +127,13 @@ impl Watched {
 }
 
 fn log_cut_off(budget: &Budget, connection: &Connection, silent: Duration) {
-    let (what, advice) = match connection.pipeline.backlog() {
+    let (what, advice) = match connection.backlog() {
         0 => ("sent nothing", "finish a command or a transaction that it has begun"),
         _ => ("read no answer", "read its answers, and send smaller pipelines"),
     };
     tracing::warn!(
         "client {} is cut off: it has {what} for {} s, and holds {} KiB of the {} MiB for all clients; it should {advice}",
-        connection.session.info.addr,
+        connection.client.session.info.addr,
         silent.as_secs(),
         connection.allowance().taken_bytes().div_ceil(1 << 10),
         budget.bytes_max() >> 20,

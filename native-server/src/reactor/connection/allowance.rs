@@ -74,6 +74,16 @@ impl Allowance {
         }
         is_taken
     }
+
+    /// Makes room for `bytes` more of answers beside the `held` ones. Only if `is_needed` it waits for the budget.
+    pub fn make_room(&mut self, held: usize, bytes: usize, is_needed: bool) -> bool {
+        let needed = held + bytes;
+        needed <= self.bytes_max(Side::Output)
+            // More answers follow, most often.
+            || (bytes < SHARE_BYTES && self.grow_to(Side::Output, needed + SHARE_BYTES, Urgency::Optional))
+            || self.grow_to(Side::Output, needed, if is_needed { Urgency::Needed } else { Urgency::Optional })
+    }
+
     /// Gives back what a side has taken beyond `bytes`.
     pub fn shrink_to(&mut self, side: Side, bytes: usize) {
         let less = self.bytes_max(side).saturating_sub(bytes.max(SHARE_BYTES));

@@ -5,8 +5,6 @@
 //! bytes is noted now and then, with the sequence of the next command. When all earlier commands are answered, the bytes
 //! before that position are free.
 
-use kvorum_core::base::Micros;
-
 /// Memory for an argument beside its bytes, once its command is planned.
 pub const ARGUMENT_BYTES: usize = 64;
 /// The buffers of both ends of a connection hold less than this.
@@ -29,9 +27,7 @@ pub struct Intake {
     pub task_bytes: usize,
     /// There is more to read, and no room for it.
     pub is_starved: bool,
-    /// When it began to wait for the budget or the throttle, on the wall clock, as long as bytes from then may be unread.
-    pub waited_since: Option<Micros>,
-    /// `received` at its latest wait.
+    /// `received` when the connection last had to wait for the budget or the throttle.
     waited_at: u64,
 }
 
@@ -45,17 +41,17 @@ impl Intake {
     pub fn set_credit(&mut self, bytes: usize) {
         self.until = self.received + bytes as u64;
     }
-    /// It waits from this time on the wall clock.
-    pub fn begin_wait(&mut self, now: Micros) {
-        self.waited_since.get_or_insert(now);
+
+    /// The connection has to wait, and leaves its socket unread.
+    pub fn begin_wait(&mut self) {
         self.waited_at = self.received;
     }
-    /// Forgets the wait if what the client had sent by then is read.
-    pub fn forget_wait(&mut self, has_more: bool) {
-        if !has_more || self.received - self.waited_at > SOCKET_BYTES_MAX {
-            self.waited_since = None;
-        }
+
+    /// Whether all is read that the client can have sent before that wait ended.
+    pub fn is_past_wait(&self) -> bool {
+        self.received - self.waited_at > SOCKET_BYTES_MAX
     }
+
     /// Bytes that may still be in memory.
     pub fn held_bytes(&self) -> usize {
         (self.received - self.freed) as usize + self.queued_bytes + self.task_bytes

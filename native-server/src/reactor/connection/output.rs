@@ -3,6 +3,7 @@
 use crate::host::resp::Encoded;
 use crate::host::stream::Stream;
 use bytes::Bytes;
+use kvorum_core::command::connection::Buffer;
 use std::collections::VecDeque;
 use std::io;
 
@@ -20,24 +21,18 @@ pub struct Output {
     /// How many bytes of the first piece are sent.
     first_sent: usize,
     /// New answers are appended here. None of it is sent.
-    pub tail: Vec<u8>,
+    tail: Vec<u8>,
     /// Bytes that the socket has taken since it was opened.
     pub taken: u64,
 }
 
-impl Output {
-    /// Bytes in memory.
+impl Buffer for Output {
     #[inline]
-    pub fn held_bytes(&self) -> usize {
-        self.piece_bytes + self.tail.len()
+    fn tail(&mut self) -> &mut Vec<u8> {
+        &mut self.tail
     }
-    /// Bytes that are not sent.
-    #[inline]
-    pub fn unsent_bytes(&self) -> usize {
-        self.held_bytes() - self.first_sent
-    }
-    /// Appends an answer.
-    pub fn append(&mut self, answer: Encoded) {
+
+    fn append(&mut self, answer: Encoded) {
         match answer.as_slice() {
             Some(bytes) if bytes.len() <= COPIED_BYTES_MAX => self.tail.extend_from_slice(bytes),
             _ => {
@@ -45,6 +40,24 @@ impl Output {
                 answer.into_pieces().into_iter().for_each(|piece| self.push(piece));
             }
         }
+    }
+
+    #[inline]
+    fn held_bytes(&self) -> usize {
+        self.piece_bytes + self.tail.len()
+    }
+
+    #[inline]
+    fn is_sent(&self) -> bool {
+        self.unsent_bytes() == 0
+    }
+}
+
+impl Output {
+    /// Bytes that are not sent.
+    #[inline]
+    pub fn unsent_bytes(&self) -> usize {
+        self.held_bytes() - self.first_sent
     }
     /// Drops what is not sent.
     pub fn clear(&mut self) {

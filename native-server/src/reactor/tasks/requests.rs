@@ -1,8 +1,8 @@
 //! The requests of one task that have no reply yet. Reads are kept, so that they can be repeated if there was no room
 //! for their reply.
 
-use crate::reactor::connection::WINDOW_BYTES;
 use kvorum_core::base::KeyspaceId;
+use kvorum_core::command::connection::{Ticket, WINDOW_BYTES};
 use kvorum_core::data::Op;
 use slab::Slab;
 use std::collections::VecDeque;
@@ -19,17 +19,16 @@ pub struct TaskRequests {
 
 #[derive(Debug)]
 struct OpenRequest {
-    /// The task's own number for it.
-    number: u32,
+    ticket: Ticket,
     read: Option<(KeyspaceId, Op)>,
     reserved_bytes: usize,
 }
 
 impl TaskRequests {
     /// Notes a request, and returns its index.
-    pub fn add(&mut self, number: u32, keyspace: KeyspaceId, op: &Op) -> u32 {
+    pub fn add(&mut self, ticket: Ticket, keyspace: KeyspaceId, op: &Op) -> u32 {
         let read = matches!(op, Op::Get { .. } | Op::Scan { .. }).then(|| (keyspace, op.clone()));
-        self.open.insert(OpenRequest { number, read, reserved_bytes: 0 }) as u32
+        self.open.insert(OpenRequest { ticket, read, reserved_bytes: 0 }) as u32
     }
     pub fn reserved_bytes(&self) -> usize {
         self.reserved_bytes
@@ -42,11 +41,11 @@ impl TaskRequests {
     }
     /// The task's number for a request.
     pub fn number(&self, index: u32) -> u32 {
-        self.open[index as usize].number
+        self.open[index as usize].ticket.number
     }
-    /// Forgets a request, and returns the task's number for it.
-    pub fn finish(&mut self, index: u32) -> u32 {
-        self.open.remove(index as usize).number
+    /// Forgets a request, and returns its ticket.
+    pub fn finish(&mut self, index: u32) -> Ticket {
+        self.open.remove(index as usize).ticket
     }
     /// A read goes to its shard later: when there is room for `bytes`, or in its turn if they are 0.
     pub fn defer(&mut self, index: u32, bytes: usize) {

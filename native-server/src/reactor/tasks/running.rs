@@ -2,8 +2,9 @@
 
 use crate::command::{Moment, Task};
 use crate::reactor::mailbox::Calls;
-use crate::reactor::unanswered::{NOT_BEGUN, unanswered};
-use kvorum_core::base::KeyspaceId;
+use kvorum_core::base::{KeyspaceId, Now};
+use kvorum_core::command::connection::{KeyAccess, Origin, Polls, RunningTask, Ticket};
+use kvorum_core::command::{NOT_BEGUN, unanswered};
 use kvorum_core::data::{Op, Reply};
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -14,7 +15,7 @@ const CALLS_WINDOW: usize = 256;
 /// Something that takes several requests, and who waits for it.
 pub enum Running {
     /// A client's command.
-    Command { task: Box<Task>, connection: u32, sequence: u32 },
+    Command { running: RunningTask, connection: u32, sequence: u32 },
     /// Requests of the admin port.
     Calls {
         keyspace: KeyspaceId,
@@ -40,14 +41,14 @@ impl Running {
     /// The keyspace of its next request.
     pub fn keyspace(&self) -> KeyspaceId {
         match self {
-            Running::Command { task, .. } => task.keyspace(),
+            Running::Command { running, .. } => running.task.keyspace(),
             Running::Calls { keyspace, .. } => *keyspace,
         }
     }
-    /// What to ask next, with a number that comes back with its reply.
-    pub fn pull(&mut self) -> Option<(u32, Op)> {
+    /// What to ask next, with a ticket that comes back with its reply.
+    pub fn pull(&mut self, now: Now) -> Option<(Ticket, Op, Origin)> {
         match self {
-            Running::Command { task, .. } => task.pull(),
+            Running::Command { running, .. } => running.pull(now),
             Running::Calls { outstanding: CALLS_WINDOW.., .. } => None,
             Running::Calls { left, outstanding, replies, until, .. } => {
                 if *until <= Instant::now() {
@@ -56,18 +57,18 @@ impl Running {
                 let (number, op) = left.pop_front()?;
                 *outstanding += 1;
                 if let Some(place) = replies.get_mut(number as usize) {
-                    *place = Reply::Refused(unanswered(&op));
+                    *place = Reply::Refused(unanswered(KeyAccess::of(&op).writes));
                 }
-                Some((number, op))
+                Some((Ticket { number, hash: 0 }, op, Origin::default()))
             }
         }
     }
-    pub fn on_reply(&mut self, number: u32, reply: Reply, moment: Moment) {
+    pub fn on_reply(&mut self, ticket: Ticket, reply: Reply, moment: Moment, polls: &Polls) {
         match self {
-            Running::Command { task, .. } => task.on_reply(number, reply, moment),
+            Running::Command { running, .. } => running.on_reply(ticket, reply, moment, polls),
             Running::Calls { replies, outstanding, .. } => {
                 *outstanding -= 1;
-                if let Some(place) = replies.get_mut(number as usize) {
+                if let Some(place) = replies.get_mut(ticket.number as usize) {
                     *place = reply;
                 }
             }
@@ -82,14 +83,14 @@ impl Running {
     /// The client's command, if it is one.
     pub fn task(&mut self) -> Option<&mut Task> {
         match self {
-            Running::Command { task, .. } => Some(task),
+            Running::Command { running, .. } => Some(&mut running.task),
             Running::Calls { .. } => None,
         }
     }
     /// Whether all is asked and answered. Ask [`Running::pull`] first.
     pub fn is_finished(&self) -> bool {
         match self {
-            Running::Command { task, .. } => task.is_finished(),
+            Running::Command { running, .. } => running.task.is_finished(),
             Running::Calls { left, outstanding, .. } => left.is_empty() && *outstanding == 0,
         }
     }
@@ -115,9 +116,14 @@ mod tests {
         let until = Instant::now() + Duration::from_secs(3600);
         let mut running = Running::calls(Calls { keyspace: KeyspaceId(0), ops, until, done });
         for _ in 0..3 {
-            running.pull().unwrap();
+            running.pull(Now::default()).unwrap();
         }
-        running.on_reply(0, Reply::Count(7), Moment { now_ms: 0, lineage: 0 });
+        running.on_reply(
+            Ticket::default(),
+            Reply::Count(7),
+            Moment { now_ms: 0, lineage: 0 },
+            &Polls::default(),
+        );
         running.abandon();
         let codes = |reply: &Reply| match reply {
             Reply::Refused(refusal) => refusal.code(),
@@ -135,7 +141,7 @@ mod tests {
         let done = Box::new(move |replies| drop(sender.send(replies)));
         let mut running =
             Running::calls(Calls { keyspace: KeyspaceId(1), ops: vec![put()], until: Instant::now(), done });
-        assert!(running.pull().is_none() && running.is_finished());
+        assert!(running.pull(Now::default()).is_none() && running.is_finished());
         running.abandon();
         assert_eq!(replies.recv().unwrap(), [Reply::Refused(NOT_BEGUN)]);
     }

@@ -11,9 +11,9 @@
 #[cfg(test)]
 mod tests;
 
-use super::answer::Moment;
-use super::scope::Scope;
-use super::task::Task;
+use crate::command::answer::Moment;
+use crate::command::scope::Scope;
+use crate::command::task::Task;
 use crate::data::{Op, Refusal, Reply};
 use crate::ring::slot_of;
 use alloc::{boxed::Box, collections::VecDeque, vec::Vec};

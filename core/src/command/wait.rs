@@ -1,12 +1,14 @@
 //! `WAIT` and `WAITAOF`: how many copies the quorum of a connection's last write has guaranteed.
 //!
-//! A write is answered once its quorum has it. So both commands only wait for the commands before them, and ask no shard.
+//! A write is answered once its quorum has it. So both commands only wait for the commands before them, and
+//! ask no shard.
 
-use super::arguments::{CommandError, err, integer, is};
-use super::table::Verb;
-use crate::host::resp::{Args, Replies};
-use kvorum_core::base::{Epoch, KeyspaceId};
-use kvorum_core::ring::{Durability, Mode, Topology};
+use super::args::Args;
+use super::error::{CommandError, err, integer};
+use super::reply::Replies;
+use super::verb::Verb;
+use crate::base::{Epoch, KeyspaceId};
+use crate::ring::{Durability, Mode, Topology};
 
 /// The quorum of a connection's last write, as it was when that write began.
 #[derive(Debug, Default, Clone)]
@@ -18,7 +20,7 @@ pub struct LastWrite {
     is_synced: bool,
     /// The lowest `W` that a command has asked for since `MULTI`.
     queued_votes: Option<u8>,
-    /// It, or a write that was in flight with it, was not acknowledged.
+    /// The write, or one that was in flight with it, was not acknowledged.
     pub has_failed: bool,
 }
 
@@ -45,13 +47,13 @@ impl LastWrite {
         self.basis = Some((topology.epoch, id, votes));
     }
 
-    /// Answers either command. A connection that has not written hears what a write to its keyspace would get.
+    /// Answers either command. Before the first write, the answer is what a write to `keyspace` would get.
     pub fn answer(&self, verb: Verb, topology: &Topology, keyspace: KeyspaceId, out: &mut Replies<'_>) {
         let mut write = self.clone();
         if write.basis.is_none() {
             write.derive(topology, keyspace, None);
         }
-        // The owners of now: a write that began during a move may have waited for its end, and a move takes earlier writes along.
+        // The present owners count: a move copies earlier writes, and a later write may have waited for it.
         let owner_counts = topology.partitions.iter().map(|it| it.owners.len().min(it.to_be().len()));
         let owner_count = owner_counts.min().unwrap_or(0) as u8;
         let copy_count = write.votes_needed.unwrap_or(owner_count / 2 + 1).min(owner_count);
@@ -63,13 +65,6 @@ impl LastWrite {
         }
         out.integer(count.saturating_sub(1).into());
     }
-}
-
-/// Whether a command is one of the two.
-#[inline]
-pub fn is_wait(args: Args<'_>) -> bool {
-    let name = args.get(0);
-    is(name, "wait") || is(name, "waitaof")
 }
 
 /// Refuses the arguments that Redis refuses. They have no other effect.
