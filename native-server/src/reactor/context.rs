@@ -2,15 +2,8 @@
 //!
 //! Only the thread sets the view and the polls. Any part may add to the outbox; the thread routes its content.
 
-use super::ids::{Waiter, pack};
-use super::large::{LargeWrites, transfer_time};
-use super::notices::ThreadNotices;
-use super::publishing::Publishing;
-use super::read_turns::{ReadSize, ReadTurns};
-use super::shared::{Shared, ThreadCounters, bump};
-use super::shared_shard::ShardMail;
-use super::stats::Timing;
-use super::throttled::Throttled;
+use super::flow::{LargeWrites, Publishing, ReadSize, ReadTurns, Throttled, transfer_time};
+use super::node::{ShardMail, Shared, ThreadCounters, ThreadNotices, Timing, Waiter, bump, pack};
 use crate::command::{Interruption, Moment, Task};
 use kvorum_core::base::{KeyspaceId, Micros, Now};
 use kvorum_core::command::connection::{Origin, Polls, RunningTask};

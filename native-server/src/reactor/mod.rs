@@ -1,72 +1,57 @@
-//! The data path: threads that read sockets, feed the machines with what has come, and perform what the machines want.
+//! The data path: threads that read sockets, feed the machines of the core, and perform what those decide.
 //!
-//! Each data thread turns in a loop: poll → read all that is readable → feed the machines → one log append, one write
-//! per socket, one batch per peer link → poll. There is no async here, and no decision about keys.
+//! Each data thread repeats a *turn*: poll, read all that is readable, feed the machines, and then write: one log append,
+//! one batch per peer link, one write per client. There is no async code here. Read `thread` first.
 //!
-//! Read `thread` first. It owns the parts and routes between them:
+//! | part, lowest first | what it has |
+//! | --- | --- |
+//! | `node` | what all threads share: mailboxes, counters, the view, each shard behind its lock, the threads for its files |
+//! | `flow` | the limits that make a connection or a task wait |
+//! | `context`, `facts` | what each part of a thread is handed: the time, the view, an outbox; what commands ask about the node |
+//! | `peers` | the connections to and from other nodes |
+//! | `shards` | feeds shards and performs their outputs; the workers for long transactions |
+//! | `clients` | the connections of Redis clients |
+//! | `tasks` | work that takes several requests, such as `MGET` |
+//! | `thread` | the loop, which owns the four parts before it and routes between them; listeners; the control plane |
 //!
-//! | part | owns | uses another part |
-//! | --- | --- | --- |
-//! | `listeners` | the listening sockets | no |
-//! | `clients` | each client's `connection`, also while the node starts | no |
-//! | `tasks` | work that takes several requests | `clients`, for the connection that waits |
-//! | `peers` | links to other nodes, and their connections to this one; on thread 0 the `state_sender` | no |
-//! | `shards` | nothing between turns: it drives each `shared_shard` | no |
-//! | `failover` | when the clients of the Sentinel port are sent elsewhere | no |
-//! | `control_driver` | the control plane, on thread 0 | no |
+//! Each part imports only those before it. Work for another part goes through the outbox, or through `thread`.
 //!
-//! All parts get a `context`, whose outbox takes what they have for each other. `shared` is what all threads see, and
-//! `mailbox` is how other threads reach a data thread. `disk_workers` has the threads that write a shard's files,
-//! `readers` those that read tables, and `workers` those that run long transactions.
+//! # A pipelined `SET`
+//!
+//! 1. `thread` gets an event for the socket. `clients/dispatch.rs` reads as much as the connection's memory budget allows,
+//!    and the parser finds the commands.
+//! 2. The connection's [state machine](kvorum_core::command::connection) says whether the `SET` may be planned while earlier
+//!    commands are in flight, and when it starts: it may have to wait for one on the same key.
+//! 3. The machine calls its `Driver`, which is `clients/connection/driver.rs`. That applies the limits of `flow`, and puts
+//!    the request into the outbox of `context`.
+//! 4. When all sockets are read, `shards` locks the key's shard and feeds it all its requests. If another thread has the lock,
+//!    they go into the shard's inbox (`node/shard`).
+//! 5. The shard's messages to replicas leave through `peers`. Its log write is synced by `node/shard/disk_workers.rs`. The
+//!    acknowledgements and the end of the sync are inputs of a later turn.
+//! 6. The id of the reply names its thread, connection and command (`node/ids.rs`). `clients` hands it to the machine, which
+//!    appends `+OK` to the send buffer behind the answers of all earlier commands. The end of the turn writes that buffer.
+//!
+//! So the core decides the order of a connection's commands, which are planned early, and what a pause of the process or a
+//! hang-up of the client means for a write that waits. Sockets, buffers, the parser and the memory budget are the server's.
+
+mod node;
+
+mod flow;
 
 mod context;
-mod thread;
+mod facts;
 
-mod clients;
-mod connection;
-mod control_driver;
-mod failover;
-mod listeners;
 mod peers;
 mod shards;
+
+mod clients;
 mod tasks;
 
-mod disk_workers;
-mod in_place;
-mod mailbox;
-mod readers;
-mod scheduling;
-mod shared;
-mod shared_shard;
-mod workers;
+mod thread;
 
-mod changes;
-mod confirmations;
-mod ids;
-mod large;
-mod publishing;
-mod read_turns;
-mod state_sender;
-mod throttled;
-mod transit;
-mod watch;
-mod work_list;
-
-mod histogram;
-mod members;
-mod notices;
-mod readiness;
-mod stats;
-
-pub use disk_workers::DiskWorkers;
-pub use histogram::{BOUNDS_US, Histogram};
-pub use ids::{THREAD_COUNT_MAX, WAKER};
-pub use listeners::Listeners;
-pub use mailbox::{AdminCallReceiver, AdminCallSender, Caller, Calls, ControlStart, Mail, Mailbox};
-pub use readers::{Readers, ShardTables};
-pub use readiness::why_unready;
-pub use shared::{Events, LISTENING, READING, Shared, Stage, ThreadCounters};
-pub use shared_shard::{ShardDriver, ShardMail, SharedShard};
-pub use stats::{Family, Stats};
-pub use thread::{DataThread, Stopped};
-pub use watch::Watch;
+pub use node::{
+    AdminCallReceiver, BOUNDS_US, Caller, Calls, ControlStart, DiskWorkers, Events, Family, Histogram,
+    LISTENING, Mail, Mailbox, READING, Readers, ShardDriver, ShardInbox, ShardMail, ShardTables, Shared,
+    SharedShard, Stage, ThreadCounters, WAKER, why_unready,
+};
+pub use thread::{DataThread, Listeners, Stopped};

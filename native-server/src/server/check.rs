@@ -1,7 +1,8 @@
 //! `kvorum check`: reads all data of a stopped node and says what is damaged. It changes nothing.
 
-use super::data_dir::{DataDir, cannot_open};
-use super::run::{Failure, random};
+use super::data_dir::{DataDir, cannot_open, is_switching};
+use super::failure::Failure;
+use super::random::random;
 use crate::host::disk::Disk;
 use clap::Args;
 use kvorum_core::data::Inspected;
@@ -62,7 +63,7 @@ fn read(folder: &Path) -> Result<(String, Sums), Failure> {
     if !folder.join("node").is_file() {
         return Err(format!("{} is no data folder of a node", folder.display()).into());
     }
-    if super::reshard::is_switching(folder) {
+    if is_switching(folder) {
         return Err("`kvorum reshard` has not finished: run it again, or start the node, and check then"
             .to_owned()
             .into());

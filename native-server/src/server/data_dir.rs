@@ -1,12 +1,13 @@
 //! The data folder of a node: its lock, its format, its number of shards, and whether all of it is there. A folder of a
 //! later format is refused and left as it is.
 
+use crate::api::backup::{io_failure, sync_folder};
 use crate::host::disk::{self, Disk};
 use kvorum_core::base::{Format, ShardIndex, TooNew};
 use kvorum_core::lsm::{Db, Error as EngineError};
 use kvorum_core::storage::{FileKind, Storage, StorageError};
 use rustix::fs::{FlockOperation, flock};
-use std::fs::{DirBuilder, File, OpenOptions, create_dir_all, rename};
+use std::fs::{self, DirBuilder, File, OpenOptions, create_dir_all, rename};
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -41,6 +42,12 @@ pub struct DataDir {
 
 /// A file that marks the folder as incomplete until `kvorum restore` has finished.
 pub(super) const RESTORING: &str = "restoring";
+/// The folder in which `kvorum reshard` works.
+pub(super) const RESHARD: &str = "reshard";
+/// The file in it that says how far the copy is.
+pub(super) const RESHARD_PROGRESS: &str = "progress";
+/// The file in it that marks the copy as complete.
+pub(super) const RESHARD_COPIED: &str = "copied";
 
 /// Free space that converting a folder takes at least: for the files of the control plane, and for each shard's first files.
 const CONVERSION_BYTES: u64 = 1 << 20;
@@ -105,7 +112,7 @@ impl DataDir {
             ));
         }
         let mut data = DataDir::read(root, shard_count, entropy, lock)?;
-        super::reshard::finish_switch(&mut data).map(|()| data)
+        data.finish_reshard().map(|()| data)
     }
     /// Makes a new data dir in a folder that has the file [`RESTORING`]. Removes what an interrupted restore has left.
     pub(super) fn for_restore(root: &Path, shard_count: u8, entropy: u64) -> Result<DataDir, String> {
@@ -114,13 +121,13 @@ impl DataDir {
         let data = DataDir::read(root, shard_count, entropy, lock)?;
         for shard in (0..ShardIndex::COUNT_MAX).map(|index| data.shard(index)).filter(|shard| shard.exists())
         {
-            std::fs::remove_dir_all(&shard).map_err(|error| said("cannot remove", &shard, &error))?;
+            fs::remove_dir_all(&shard).map_err(|error| said("cannot remove", &shard, &error))?;
         }
         Ok(data)
     }
     fn read(root: &Path, shard_count: u8, entropy: u64, lock: File) -> Result<DataDir, String> {
         let node_path = root.join("node");
-        let (format, store, shard_count, was_whole, is_new) = match std::fs::read(&node_path) {
+        let (format, store, shard_count, was_whole, is_new) = match fs::read(&node_path) {
             Ok(bytes) => {
                 let (format, store, shard_count, was_whole) =
                     parse(&bytes).map_err(|why| format!("{} {why}", node_path.display()))?;
@@ -181,8 +188,7 @@ impl DataDir {
         for folder in (0..self.shard_count).map(|index| self.shard(index)) {
             let Ok(mode) = folder.metadata().map(|metadata| metadata.permissions().mode()) else { continue };
             if mode & 0o077 != 0
-                && let Err(error) =
-                    std::fs::set_permissions(&folder, PermissionsExt::from_mode(mode & !0o077))
+                && let Err(error) = fs::set_permissions(&folder, PermissionsExt::from_mode(mode & !0o077))
             {
                 tracing::warn!(
                     "other accounts may be able to read {}: {error}; run `chmod 700` on it",
@@ -250,6 +256,57 @@ impl DataDir {
         self.was_whole = true;
         write_node(&self.root, self.store, self.shard_count, true)
     }
+    /// Puts the new shards in the place of the old ones, if the copy is complete. Each step can be repeated.
+    pub(super) fn finish_reshard(&mut self) -> Result<(), String> {
+        let folder = self.root.join(RESHARD);
+        let marker = folder.join(RESHARD_COPIED);
+        let shards = match fs::read_to_string(&marker) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            read => read.map_err(io_failure("read", &marker))?,
+        };
+        let shards =
+            super::shard_count::parse(&shards).map_err(|_| format!("{} is damaged", marker.display()))?;
+        let rename = |from: &Path, to: &Path| {
+            fs::rename(from, to).map_err(io_failure("move", from))?;
+            sync_folder(&folder).and_then(|()| sync_folder(&self.root))
+        };
+        for index in 0..ShardIndex::COUNT_MAX {
+            let (place, new) = (self.shard(index), new_shard(&folder, index));
+            if place.exists() && (index >= shards || new.exists()) {
+                rename(&place, &folder.join(format!("old-{index}")))?;
+            }
+            if new.exists() {
+                rename(&new, &place)?;
+            }
+        }
+        self.note_shards(shards)?;
+        fs::remove_file(&marker).map_err(io_failure("remove", &marker))?;
+        sync_folder(&folder)?;
+        self.discard_reshard().map(drop)
+    }
+
+    /// Removes an unfinished copy, or the old shards after a switch. Returns whether there was anything.
+    pub(super) fn discard_reshard(&self) -> Result<bool, String> {
+        let folder = self.root.join(RESHARD);
+        if !folder.exists() {
+            return Ok(false);
+        }
+        // It goes first: what it describes may be removed in part.
+        if fs::remove_file(folder.join(RESHARD_PROGRESS)).is_ok() {
+            sync_folder(&folder)?;
+        }
+        fs::remove_dir_all(&folder).map(|()| true).map_err(io_failure("remove", &folder))
+    }
+}
+
+/// Where a new shard is filled, in the folder [`RESHARD`].
+pub(super) fn new_shard(folder: &Path, index: u8) -> PathBuf {
+    folder.join(format!("new-{index}"))
+}
+
+/// Whether opening the folder would finish a switch to new shards.
+pub(super) fn is_switching(root: &Path) -> bool {
+    root.join(RESHARD).join(RESHARD_COPIED).exists()
 }
 
 /// What a shard of an older format needs: a new manifest. Formats 0 and 1 did not fit their files to the disk, so they also need room
@@ -336,7 +393,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let first = DataDir::open(dir.path(), 2, 7).unwrap();
         assert!(first.is_new);
-        let node = std::fs::read_to_string(dir.path().join("node")).unwrap();
+        let node = fs::read_to_string(dir.path().join("node")).unwrap();
         assert_eq!(node, "kvorum data folder, format 5\nstore 0000000000000007\nshards 2\n");
         let second = DataDir::open(dir.path(), 2, 8);
         assert!(second.unwrap_err().contains("another server runs"));
@@ -361,10 +418,10 @@ mod tests {
     fn a_damaged_node_file_is_refused_and_left_alone() {
         let dir = tempfile::tempdir().unwrap();
         for damage in [&b"nonsense"[..], b"\xff\xfe", b""] {
-            std::fs::write(dir.path().join("node"), damage).unwrap();
+            fs::write(dir.path().join("node"), damage).unwrap();
             let said = DataDir::open(dir.path(), 1, 7).unwrap_err();
             assert!(said.contains("damaged") && said.contains("--join"), "{said}");
-            assert_eq!(std::fs::read(dir.path().join("node")).unwrap(), damage);
+            assert_eq!(fs::read(dir.path().join("node")).unwrap(), damage);
         }
     }
 }

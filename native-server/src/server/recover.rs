@@ -2,7 +2,9 @@
 //! voters that it can no longer take any node in.
 
 use super::data_dir::{DataDir, cannot_open};
-use super::run::{Failure, KEY_BYTES_MAX, VALUE_BYTES_MAX, random};
+use super::failure::Failure;
+use super::random::random;
+use super::run::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::command::local::new_lineage;
 use crate::host::clock::Clock;
 use crate::host::disk::Disk;

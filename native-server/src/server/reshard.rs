@@ -7,8 +7,11 @@
 //!  reshard/old-N      the old shards, on their way out
 //! ```
 
-use super::data_dir::{DataDir, cannot_open, write_safely};
-use super::run::{Failure, random};
+use super::data_dir::{
+    DataDir, RESHARD, RESHARD_COPIED, RESHARD_PROGRESS, cannot_open, new_shard, write_safely,
+};
+use super::failure::Failure;
+use super::random::random;
 use super::shard_count;
 use crate::api::backup::{io_failure, sync_folder};
 use crate::host::disk::{self, Disk};
@@ -27,9 +30,6 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-const FOLDER: &str = "reshard";
-const PROGRESS: &str = "progress";
-const COPIED: &str = "copied";
 /// The memtables of all new shards together, at least and at most.
 const MEMTABLE_BYTES: (u64, u64) = (4 << 20, 32 << 20);
 /// Progress is made durable after so many bytes.
@@ -77,7 +77,7 @@ pub fn reshard(options: &ReshardOptions) -> Result<String, Failure> {
         return Err(data.incomplete(engine_count).into());
     }
     if data.shard_count != shards {
-        let folder = root.join(FOLDER);
+        let folder = root.join(RESHARD);
         copy(&data, shards).map_err(|why| match folder.exists() {
             true => format!(
                 "{why}; the data is unchanged, and {} holds a partial copy, which the next run resumes and a start of the node removes",
@@ -87,10 +87,11 @@ pub fn reshard(options: &ReshardOptions) -> Result<String, Failure> {
         })?;
         // An older build must not open it in the middle of the switch.
         data.note_shards(engine_count)?;
-        write_safely(&folder, COPIED, &shards.to_string()).map_err(io_failure("write to", &folder))?;
-        finish_switch(&mut data)?;
+        write_safely(&folder, RESHARD_COPIED, &shards.to_string())
+            .map_err(io_failure("write to", &folder))?;
+        data.finish_reshard()?;
     }
-    discard_copy(root)?;
+    data.discard_reshard()?;
     Ok(format!("{} has {shards} shard{}.", root.display(), if shards == 1 { "" } else { "s" }))
 }
 
@@ -152,9 +153,10 @@ fn survey(data: &DataDir) -> Result<(ShardFacts, Vec<u64>, u64), String> {
 }
 
 fn copy(data: &DataDir, shards: u8) -> Result<(), String> {
-    let folder = data.root().join(FOLDER);
+    let folder = data.root().join(RESHARD);
     let (facts, write_counts, stored_bytes) = survey(data)?;
-    let earlier = fs::read(folder.join(PROGRESS)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    let earlier =
+        fs::read(folder.join(RESHARD_PROGRESS)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
     let earlier = earlier.filter(|it: &Progress| {
         let is_there = |index| new_shard(&folder, index).join("CURRENT").exists();
         it.shards == shards && it.write_counts == write_counts && (0..shards).all(is_there)
@@ -164,9 +166,7 @@ fn copy(data: &DataDir, shards: u8) -> Result<(), String> {
             tell(&format!("resuming after {}", HumanBytes(progress.copied_bytes)));
             progress
         }
-        None => {
-            discard_copy(data.root()).map(|_| Progress { shards, write_counts, ..Progress::default() })?
-        }
+        None => data.discard_reshard().map(|_| Progress { shards, write_counts, ..Progress::default() })?,
     };
     let memtable_bytes = (stored_bytes / 8).clamp(MEMTABLE_BYTES.0, MEMTABLE_BYTES.1);
     check_space(data.root(), stored_bytes + stored_bytes / 2 + 4 * memtable_bytes)?;
@@ -190,7 +190,7 @@ fn copy(data: &DataDir, shards: u8) -> Result<(), String> {
                 loaders.iter_mut().try_for_each(Loader::sync).map_err(failed)?;
                 (progress.from, synced_bytes) = (from.to_vec(), progress.copied_bytes);
                 let text = serde_json::to_string(&progress).map_err(|error| error.to_string())?;
-                write_safely(&folder, PROGRESS, &text).map_err(io_failure("write to", &folder))?;
+                write_safely(&folder, RESHARD_PROGRESS, &text).map_err(io_failure("write to", &folder))?;
             }
             let (records, rest) = old.page(from).map_err(|error| cannot_open(&data.shard(index), &error))?;
             for record in &records {
@@ -217,7 +217,7 @@ fn copy(data: &DataDir, shards: u8) -> Result<(), String> {
 /// What an earlier run has copied counts as free.
 fn check_space(root: &Path, needed_bytes: u64) -> Result<(), String> {
     let entries = |folder: PathBuf| fs::read_dir(folder).into_iter().flatten().flatten();
-    let files = entries(root.join(FOLDER)).flat_map(|shard| entries(shard.path()));
+    let files = entries(root.join(RESHARD)).flat_map(|shard| entries(shard.path()));
     let copied_bytes: u64 = files.filter_map(|file| Some(file.metadata().ok()?.len())).sum();
     match disk::missing_bytes(root, needed_bytes.saturating_sub(copied_bytes)) {
         0 => Ok(()),
@@ -233,54 +233,4 @@ fn check_space(root: &Path, needed_bytes: u64) -> Result<(), String> {
 fn tell(line: &str) {
     // A closed stderr is no reason to stop.
     let _ = writeln!(std::io::stderr(), "{line}");
-}
-
-fn new_shard(folder: &Path, index: u8) -> PathBuf {
-    folder.join(format!("new-{index}"))
-}
-
-/// Whether opening the folder would finish a switch to new shards.
-pub(super) fn is_switching(root: &Path) -> bool {
-    root.join(FOLDER).join(COPIED).exists()
-}
-
-/// Puts the new shards in the place of the old ones, if the copy is complete. Each step can be repeated.
-pub(super) fn finish_switch(data: &mut DataDir) -> Result<(), String> {
-    let folder = data.root().join(FOLDER);
-    let marker = folder.join(COPIED);
-    let shards = match fs::read_to_string(&marker) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
-        read => read.map_err(io_failure("read", &marker))?,
-    };
-    let shards = shard_count::parse(&shards).map_err(|_| format!("{} is damaged", marker.display()))?;
-    let rename = |from: &Path, to: &Path| {
-        fs::rename(from, to).map_err(io_failure("move", from))?;
-        sync_folder(&folder).and_then(|()| sync_folder(data.root()))
-    };
-    for index in 0..ShardIndex::COUNT_MAX {
-        let (place, new) = (data.shard(index), new_shard(&folder, index));
-        if place.exists() && (index >= shards || new.exists()) {
-            rename(&place, &folder.join(format!("old-{index}")))?;
-        }
-        if new.exists() {
-            rename(&new, &place)?;
-        }
-    }
-    data.note_shards(shards)?;
-    fs::remove_file(&marker).map_err(io_failure("remove", &marker))?;
-    sync_folder(&folder)?;
-    discard_copy(data.root()).map(drop)
-}
-
-/// Removes an unfinished copy, or the old shards after a switch. Returns whether there was anything.
-pub(super) fn discard_copy(root: &Path) -> Result<bool, String> {
-    let folder = root.join(FOLDER);
-    if !folder.exists() {
-        return Ok(false);
-    }
-    // It goes first: what it describes may be removed in part.
-    if fs::remove_file(folder.join(PROGRESS)).is_ok() {
-        sync_folder(&folder)?;
-    }
-    fs::remove_dir_all(&folder).map(|()| true).map_err(io_failure("remove", &folder))
 }

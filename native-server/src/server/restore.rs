@@ -4,7 +4,8 @@
 //! starts over. A marker is used instead of a rename because a data folder is often a mount point.
 
 use super::data_dir::{DataDir, RESTORING};
-use super::run::{Failure, random};
+use super::failure::Failure;
+use super::random::random;
 use super::{memory, shard_count};
 use crate::api::backup::{Backup, Entry, Manifest, claim_folder, io_failure, sync_folder};
 use crate::command::local::new_lineage;

@@ -3,11 +3,13 @@
 //! `--bootstrap` and an empty data folder, nothing is written before the node has listened for members of an older cluster.
 
 use super::bootstrap_guard::{find_member, listen_for_members};
-use super::data_dir::cannot_open;
+use super::data_dir::{DataDir, cannot_open};
+use super::failure::Failure;
 use super::files::{self, FileShares};
 use super::memory;
-use super::options::{Addresses, ModeFlag};
-use super::{DataDir, ServerOptions, advertise, early_http, ignored, stop_mark};
+use super::options::{Addresses, ModeFlag, ServerOptions};
+use super::random::random;
+use super::{advertise, early_http, ignored, stop_mark};
 use crate::admin::{self, Hub};
 use crate::command::local::new_lineage;
 use crate::command::{NodeSettings, Sentinel};
@@ -19,7 +21,7 @@ use crate::host::tuning::Tuning;
 use crate::host::unusable::Unusable;
 use crate::reactor::{
     ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, READING, Readers,
-    ShardDriver, ShardMail, ShardTables, Shared, SharedShard, Stage, Stopped, WAKER,
+    ShardDriver, ShardInbox, ShardMail, ShardTables, Shared, SharedShard, Stage, Stopped, WAKER,
 };
 use crate::shared::access::Access;
 use crate::shared::budget::Budget;
@@ -65,31 +67,6 @@ const REPEAT_TIME: Duration = Duration::from_millis(500);
 
 /// The password and the certificates: what is read again on SIGHUP.
 type Secrets = (Access, Certificates);
-
-/// Why a server did not start or did not go on: what went wrong and what to do, and the exit status.
-#[derive(Debug)]
-pub struct Failure {
-    /// For the last line on stderr.
-    pub message: String,
-    /// 1 for what the world did, 2 for a mistake in the flags.
-    pub status: u8,
-}
-
-impl From<String> for Failure {
-    fn from(message: String) -> Failure {
-        Failure { message, status: 1 }
-    }
-}
-
-impl From<Unusable> for Failure {
-    fn from(unusable: Unusable) -> Failure {
-        Failure { status: unusable.status(), message: unusable.message }
-    }
-}
-
-pub(super) fn random() -> Result<u64, String> {
-    getrandom::u64().map_err(|error| format!("the system gives no random numbers: {error}"))
-}
 
 /// Reads flags, environment and file once more.
 pub type Reread = fn() -> Result<Box<ServerOptions>, String>;
@@ -240,7 +217,7 @@ fn open_data(options: &ServerOptions) -> Result<DataDir, Failure> {
             options.data.display()
         );
     }
-    if super::reshard::discard_copy(data.root())? {
+    if data.discard_reshard()? {
         tracing::warn!(
             "an unfinished `kvorum reshard` was discarded: the folder keeps its {} shards",
             data.shard_count
@@ -427,10 +404,13 @@ fn open_shards(
     data.upgrade()?;
     let quota = options.disk_max.map(Quota::new);
     let no_thread = |error| format!("a thread cannot be started: {error}");
-    let readers = Readers::start(shared).map_err(no_thread)?;
+    let inbox_of = |shard| ShardInbox::new(shared.mailboxes.clone(), usize::from(shard));
+    let inboxes: Vec<_> = (0..data.shard_count).map(inbox_of).collect();
+    let readers =
+        Readers::start(&inboxes, shared.mailboxes.len(), shared.settings.memory_bytes).map_err(no_thread)?;
     let mut shards = Vec::new();
     let mut first_kept = Kept::default();
-    for index in 0..data.shard_count {
+    for (index, inbox) in (0..data.shard_count).zip(inboxes) {
         // A member has had all its shards: an empty one in its place would answer that nothing is there.
         if index >= engine_count && Control::was_member(&first_kept) {
             return Err(data.incomplete(index));
@@ -485,12 +465,13 @@ fn open_shards(
         );
         disk.close_all();
         disk.open_tables(disk.list().unwrap_or_default());
-        let workers = DiskWorkers::start(shared, usize::from(index), &disk).map_err(no_thread)?;
+        let workers = DiskWorkers::start(usize::from(index), &disk, &inbox, shared.sync_times.clone())
+            .map_err(no_thread)?;
         let (tables, readers) = (ShardTables::new(usize::from(index), tables, cache), readers.clone());
         let published_at = Micros(0);
         let (is_traced, notices) = Default::default();
         let driver = ShardDriver { shard, disk, tables, readers, workers, is_traced, published_at, notices };
-        shards.push(SharedShard::new(driver, usize::from(index)));
+        shards.push(SharedShard::new(driver, inbox));
     }
     data.note_whole()?;
     Ok((shards, first_kept))
@@ -614,12 +595,12 @@ fn start_serving(shared: &Shared, shards: Vec<SharedShard>, control: ControlStar
 /// Notes on the disk where each log ends. What is still out is waited for a while: without the note nothing is lost, only
 /// the next start cannot tell a damaged end of the log from one that a crash tore.
 fn close_shards(shared: &Arc<Shared>) {
-    shared.workers.close();
+    shared.jobs.close();
     let until = Instant::now() + CLOSE_TIMEOUT;
     for (index, shared_shard) in shared.shards().iter().enumerate() {
         let mut mail = Vec::new();
         loop {
-            shared_shard.take(&mut mail);
+            shared_shard.inbox.take(&mut mail);
             let Some(mut driver) = shared_shard.try_lock() else {
                 // A worker may be in its last lookup.
                 if Instant::now() >= until {

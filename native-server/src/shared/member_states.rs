@@ -1,6 +1,6 @@
 //! What the other members have told this node about themselves, so that several nodes can look like one server.
 //!
-//! A member sends all of its state on each new connection, and then each change (`reactor/state_sender.rs`). Nothing of it
+//! A member sends all of its state on each new connection, and then each change (`reactor/peers/state_sender.rs`). Nothing of it
 //! is stored, and none of it decides about data. All data threads share it. It knows no sockets.
 
 use super::pubsub::{Channels, Counts};

@@ -41,7 +41,7 @@ pub fn no_such_key() -> Response {
 /// Whether a request that is read now may have waited. A client that asked while the node was paused may have given up, and
 /// written something newer elsewhere.
 pub fn may_be_old(admin: &Admin) -> bool {
-    admin.shared.watch.look(admin.shared.clock.now())
+    admin.shared.pauses.look(admin.shared.clock.now())
 }
 
 /// Writes one key.

@@ -236,7 +236,7 @@ async fn clock_lines(admin: &Admin, text: &mut Text) {
 fn time_lines(admin: &Admin, text: &mut Text) {
     let name = "kvorum_wal_fsync_duration_seconds";
     text.head(name, "histogram", "Duration of log syncs, including the write if it is part of the sync.");
-    histogram(text, name, &[], [&admin.shared.sync_times]);
+    histogram(text, name, &[], [&*admin.shared.sync_times]);
     let name = "kvorum_request_duration_seconds";
     text.head(name, "histogram", "Time from reading a request to answering it.");
     for (index, family) in Family::NAMES.iter().enumerate() {

@@ -1,16 +1,13 @@
 //! Reads, parses and plans the commands of one connection at a time, and hands them to the core's machine of that
 //! connection. The [`Dispatcher`] is the state that this changes beside the connection and the outbox.
 
-use super::Connections;
+use super::connection::{Blocked, Connection, Connections};
 use super::held::HeldAnswers;
 use crate::command::{AdminCall, CommandId, Plan, Session, Verb, find, plan, plan_plain};
 use crate::host::resp::{Args, Limits, Replies, Step};
-use crate::reactor::connection::{Blocked, Connection};
 use crate::reactor::context::Context;
-use crate::reactor::mailbox::Caller;
-use crate::reactor::shared::bump;
-use crate::reactor::stats::Stats;
-use crate::reactor::work_list::WorkList;
+use crate::reactor::flow::WorkList;
+use crate::reactor::node::{Caller, Stats, bump};
 use kvorum_core::base::Micros;
 use kvorum_core::command::Route;
 use std::io::ErrorKind;
@@ -181,7 +178,7 @@ impl Dispatcher {
         // What was published before the command comes before its answer.
         if connection.client.session.subscriptions().is_some() || connection.client.session.tracking.is_some()
         {
-            self.deliver(cx, connection);
+            super::messages::deliver(cx, connection, &mut self.dirty);
             if connection.is_broken() {
                 return;
             }

@@ -1,9 +1,7 @@
 //! Holds back the answer of a command until the other members know what it has changed, such as a subscription or a loaded
 //! script. The client can then rely on that through any node. Its later commands run meanwhile.
 
-use super::dispatch::Dispatcher;
-use super::{Connections, find};
-use crate::reactor::connection::Connection;
+use super::connection::Connection;
 use crate::reactor::context::Context;
 use crate::shared::recipient::Address;
 use kvorum_core::base::Micros;
@@ -37,17 +35,12 @@ impl HeldAnswers {
     pub fn wake_at(&self) -> Option<Micros> {
         self.0.front().map(|first| first.until)
     }
-}
 
-/// Sends the answers whose wait is over.
-#[inline]
-pub fn release(cx: &Context<'_>, connections: &mut Connections, dispatcher: &mut Dispatcher) {
-    let is_over =
-        |held: &mut Held| held.until <= cx.now.mono || cx.shared.confirmations.is_confirmed(held.ticket);
-    while let Some(Held { client, sequence, .. }) = dispatcher.held.0.pop_front_if(is_over) {
-        if let Some(connection) = find(connections, client.place, client.id) {
-            connection.commands.answers.release(sequence);
-            dispatcher.after_answer(connection);
-        }
+    /// Takes the oldest answer if its wait is over. Returns its client and its sequence.
+    #[inline]
+    pub fn pop_due(&mut self, cx: &Context<'_>) -> Option<(Address, u32)> {
+        let is_over =
+            |held: &mut Held| held.until <= cx.now.mono || cx.shared.confirmations.is_confirmed(held.ticket);
+        self.0.pop_front_if(is_over).map(|held| (held.client, held.sequence))
     }
 }

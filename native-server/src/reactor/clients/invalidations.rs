@@ -3,10 +3,10 @@
 //! An invalidation has taken its key out of the table. If it passed the answer of a read, the client would cache that answer for ever.
 //! So it waits for the answers of all commands that were planned before it.
 
+use super::connection::Connection;
 use crate::host::resp::Protocol;
-use crate::reactor::connection::Connection;
 use crate::reactor::context::Context;
-use crate::reactor::mailbox::Mail;
+use crate::reactor::node::Mail;
 use crate::shared::access::KeyUse;
 use crate::shared::recipient::Loss;
 use crate::shared::tracking::{Invalidation, UNSENT_BYTES_MAX};

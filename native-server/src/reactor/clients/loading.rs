@@ -3,11 +3,10 @@
 //! Their commands wait a moment for the node. If the start takes longer, those that need data get `-LOADING`, as in Redis,
 //! and others are answered as always. The connections stay, and are served like any other once the node is a member.
 
+use super::connection::{Blocked, Connection, Connections, find};
 use super::dispatch::Dispatcher;
-use super::{Connections, find};
-use crate::reactor::connection::{Blocked, Connection};
 use crate::reactor::context::Context;
-use crate::reactor::shared::LISTENING;
+use crate::reactor::node::LISTENING;
 use kvorum_core::base::Micros;
 use kvorum_core::command::connection::Pause;
 

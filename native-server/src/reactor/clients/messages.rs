@@ -1,74 +1,69 @@
 //! Moves the messages of a subscriber from its inbox to its connection, as far as the clients' budget has room.
 
-use super::dispatch::Dispatcher;
+use super::connection::Connection;
 use crate::command::encode_delivery;
-use crate::reactor::connection::Connection;
 use crate::reactor::context::Context;
+use crate::reactor::flow::WorkList;
 use crate::shared::recipient::Loss;
 
-impl Dispatcher {
-    /// Also disconnects a subscriber that may have missed a message.
-    pub fn deliver(&mut self, cx: &Context<'_>, connection: &mut Connection) {
-        if connection.client.session.tracking.is_some() {
-            super::invalidations::deliver(cx, connection);
-            self.dirty.add(connection.place());
-        }
-        if connection.client.session.monitor.is_some() {
-            self.deliver_lines(cx, connection);
-        }
-        let next_bytes = |connection: &Connection| connection.client.session.subscriptions()?.next_bytes();
-        while let Some(bytes) = next_bytes(connection).filter(|bytes| connection.make_room(*bytes, true)) {
-            if let Some(delivery) = connection.client.session.subscriptions().and_then(|all| all.take()) {
-                let protocol = connection.client.session.protocol;
-                connection
-                    .commands
-                    .answers
-                    .push_message(protocol, bytes, |out| encode_delivery(&delivery, out));
-                self.dirty.add(connection.place());
-            }
-        }
-        let Some(loss) = connection.client.session.subscriptions().and_then(|all| all.loss()) else { return };
-        if loss == Loss::Overflow {
-            let budget = &cx.shared.settings.budget;
-            tracing::warn!(
-                "subscriber {} is cut off: its unread messages do not fit into the {} MiB for all clients; it should read faster",
-                connection.client.session.info.addr,
-                budget.bytes_max() >> 20,
-            );
-            budget.count_cut_off();
-        } else if loss == Loss::Costly {
-            tracing::warn!(
-                "subscriber {} is disconnected: the patterns of this node take too long to match a channel; use fewer or shorter ones",
-                connection.client.session.info.addr,
-            );
-        }
-        connection.client.session.change_subscriptions(Option::take);
-        self.abort(connection);
+/// Lists the connection in `dirty` if it has to be flushed. Also disconnects a subscriber that may have missed a message.
+pub fn deliver(cx: &Context<'_>, connection: &mut Connection, dirty: &mut WorkList) {
+    if connection.client.session.tracking.is_some() {
+        super::invalidations::deliver(cx, connection);
+        dirty.add(connection.place());
     }
+    if connection.client.session.monitor.is_some() {
+        deliver_lines(cx, connection, dirty);
+    }
+    let next_bytes = |connection: &Connection| connection.client.session.subscriptions()?.next_bytes();
+    while let Some(bytes) = next_bytes(connection).filter(|bytes| connection.make_room(*bytes, true)) {
+        if let Some(delivery) = connection.client.session.subscriptions().and_then(|all| all.take()) {
+            let protocol = connection.client.session.protocol;
+            connection.commands.answers.push_message(protocol, bytes, |out| encode_delivery(&delivery, out));
+            dirty.add(connection.place());
+        }
+    }
+    let Some(loss) = connection.client.session.subscriptions().and_then(|all| all.loss()) else { return };
+    if loss == Loss::Overflow {
+        let budget = &cx.shared.settings.budget;
+        tracing::warn!(
+            "subscriber {} is cut off: its unread messages do not fit into the {} MiB for all clients; it should read faster",
+            connection.client.session.info.addr,
+            budget.bytes_max() >> 20,
+        );
+        budget.count_cut_off();
+    } else if loss == Loss::Costly {
+        tracing::warn!(
+            "subscriber {} is disconnected: the patterns of this node take too long to match a channel; use fewer or shorter ones",
+            connection.client.session.info.addr,
+        );
+    }
+    connection.client.session.change_subscriptions(Option::take);
+    connection.abort();
+    dirty.add(connection.place());
+}
 
-    /// The same for the lines of `MONITOR`.
-    #[cold]
-    fn deliver_lines(&mut self, cx: &Context<'_>, connection: &mut Connection) {
-        let next_bytes =
-            |connection: &Connection| connection.client.session.monitor.as_ref()?.lines.next_bytes();
-        while let Some(bytes) = next_bytes(connection).filter(|bytes| connection.make_room(*bytes, true)) {
-            if let Some(delivery) = connection.client.session.monitor.as_ref().and_then(|it| it.lines.take())
-            {
-                let line = String::from_utf8_lossy(&delivery.publication().payload);
-                connection
-                    .commands
-                    .answers
-                    .push_message(connection.client.session.protocol, bytes, |out| out.simple(&line));
-                self.dirty.add(connection.place());
-            }
+/// The same for the lines of `MONITOR`.
+#[cold]
+fn deliver_lines(cx: &Context<'_>, connection: &mut Connection, dirty: &mut WorkList) {
+    let next_bytes = |connection: &Connection| connection.client.session.monitor.as_ref()?.lines.next_bytes();
+    while let Some(bytes) = next_bytes(connection).filter(|bytes| connection.make_room(*bytes, true)) {
+        if let Some(delivery) = connection.client.session.monitor.as_ref().and_then(|it| it.lines.take()) {
+            let line = String::from_utf8_lossy(&delivery.publication().payload);
+            connection
+                .commands
+                .answers
+                .push_message(connection.client.session.protocol, bytes, |out| out.simple(&line));
+            dirty.add(connection.place());
         }
-        if connection.client.session.monitor.take_if(|monitor| monitor.lines.loss().is_some()).is_some() {
-            tracing::warn!(
-                "monitor {} is cut off: it does not read fast enough",
-                connection.client.session.info.addr
-            );
-            cx.shared.settings.budget.count_cut_off();
-            self.abort(connection);
-        }
+    }
+    if connection.client.session.monitor.take_if(|monitor| monitor.lines.loss().is_some()).is_some() {
+        tracing::warn!(
+            "monitor {} is cut off: it does not read fast enough",
+            connection.client.session.info.addr
+        );
+        cx.shared.settings.budget.count_cut_off();
+        connection.abort();
+        dirty.add(connection.place());
     }
 }

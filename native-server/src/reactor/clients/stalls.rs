@@ -7,9 +7,8 @@
 //! A client is cut off if it holds more than its share and has moved no byte for some seconds, while the budget is used up
 //! or no more of its commands are kept. Time in which it waits for the node, or for the budget, does not count.
 
+use super::connection::{Connection, Connections, READ_AHEAD_BYTES_MAX, StallWatch, find};
 use super::dispatch::Dispatcher;
-use super::{Connections, find};
-use crate::reactor::connection::{Connection, READ_AHEAD_BYTES_MAX, StallWatch};
 use crate::reactor::context::Context;
 use crate::shared::budget::{Budget, STALL_TIME, STALL_TIME_OF_SLOW};
 use kvorum_core::base::Micros;

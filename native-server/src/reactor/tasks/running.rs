@@ -1,7 +1,7 @@
 //! The two kinds of tasks, a client's command and a call of the admin port, behind one interface.
 
 use crate::command::{Moment, Task};
-use crate::reactor::mailbox::Calls;
+use crate::reactor::node::Calls;
 use kvorum_core::base::{KeyspaceId, Now};
 use kvorum_core::command::connection::{KeyAccess, Origin, Polls, RunningTask, Ticket};
 use kvorum_core::command::{NOT_BEGUN, unanswered};
