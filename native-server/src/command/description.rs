@@ -260,7 +260,8 @@ mod tests {
             let Step::Command { .. } = parser.parse(bytes.as_bytes(), &Limits::default()) else {
                 panic!("{line}")
             };
-            let args = parser.args(bytes.as_bytes());
+            let arguments = parser.lend();
+            let args = arguments.of(bytes.as_bytes());
             let found = description_in(args).unwrap().keys_in(args);
             let words = |found: Vec<(usize, &KeySpec)>| {
                 let words =

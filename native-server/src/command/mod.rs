@@ -1,7 +1,7 @@
 //! The commands of Redis clients: from arguments to typed requests, and from replies back to RESP.
 //!
 //! Read `dispatch` first, which turns a command into a [`Plan`]. It is answered in one of three ways. [`local`] answers from what the thread
-//! knows. A command for one shard becomes an [`Op`](kvorum_core::data::Op) with an [`Answer`] that says how to encode the reply. A command
+//! knows. A command for one shard becomes an [`Op`](kvorum_core::data::Op) with an [`Answer`](kvorum_core::command::Answer) that says how to encode the reply. A command
 //! that takes several requests becomes a [`Task`]. Logins and changes of users may wait for an [`AdminCall`].
 //!
 //! The core routes the commands on keys and transactions, and knows what they do. `command` knows no sockets and no threads.
@@ -70,7 +70,7 @@ pub use client::{ClientInfo, ListedClient};
 pub use dispatch::{plan, plan_plain};
 pub use hot_keys::{HotKeys, Sampler};
 pub use kvorum_core::command::{
-    Answer, Interruption, LocalJob, Moment, ScanWalk, Task, refusal_message, reply_bytes,
+    Interruption, LocalJob, Moment, ScanWalk, Task, refusal_message, reply_bytes,
 };
 pub use kvorum_core::value::{cursor_of, place_of};
 pub use messages::encode_delivery;
@@ -79,5 +79,5 @@ pub use node::{CommandStats, NodeFacts, NodeLoad, NodeSettings, Sentinel};
 pub use plan::Plan;
 pub use script::{CpuMeter, Lua, Scripts};
 pub use session::Session;
-pub use slow_log::{SlowCommand, SlowLog, Summary};
-pub use table::{CommandId, Row, Spec, Verb, find, specs};
+pub use slow_log::{SlowCommand, Summary};
+pub use table::{CommandId, Row, Verb, find, specs};

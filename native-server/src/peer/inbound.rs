@@ -54,8 +54,6 @@ pub struct Received {
     pub from: Option<MemberId>,
     /// Its id, shared with its `Sent` event.
     pub id: u64,
-    /// Its size in bytes.
-    pub bytes: usize,
     /// What it says.
     pub message: PeerMessage,
 }
@@ -273,7 +271,7 @@ impl Inbound {
                     continue;
                 }
             }
-            take(Received { from, id: frame.message_id, bytes: used, message });
+            take(Received { from, id: frame.message_id, message });
         }
         Ok(at)
     }

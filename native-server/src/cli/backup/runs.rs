@@ -68,7 +68,7 @@ mod tests {
         let record = |number: u32| {
             (
                 number.to_be_bytes().to_vec().into(),
-                (number % 3 > 0).then(|| vec![7; number as usize % 900].into()),
+                (!number.is_multiple_of(3)).then(|| vec![7; number as usize % 900].into()),
             )
         };
         let (records, folder): (Vec<Record>, _) =

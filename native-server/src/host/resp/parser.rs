@@ -53,7 +53,7 @@ pub enum Step {
         /// Bytes to drop.
         consumed: usize,
     },
-    /// A command: ask [`Parser::args`], then drop its bytes.
+    /// A command: ask [`Parser::lend`], then drop its bytes.
     Command {
         /// Bytes to drop.
         consumed: usize,
@@ -120,12 +120,7 @@ enum Number {
 }
 
 impl Parser {
-    /// The arguments of the command that [`Step::Command`] announced in `bytes`.
-    #[inline]
-    pub fn args<'a>(&'a self, bytes: &'a [u8]) -> Args<'a> {
-        self.arguments.of(bytes)
-    }
-    /// Where those arguments lie, to be given back before the next command is parsed.
+    /// The arguments of the command that [`Step::Command`] announced. Give them back before the next command is parsed.
     #[inline]
     pub fn lend(&mut self) -> Arguments {
         std::mem::take(&mut self.arguments)
@@ -431,7 +426,7 @@ mod tests {
                         break;
                     }
                     Step::Command { consumed } => {
-                        commands.push(parser.args(&buffer[start..]).iter().map(Vec::from).collect());
+                        commands.push(parser.arguments.of(&buffer[start..]).iter().map(Vec::from).collect());
                         consumed
                     }
                     Step::Nothing { consumed } => consumed,
