@@ -2,7 +2,7 @@
 //!
 //! Read `route` first. A command becomes one [`Op`](crate::data::Op) with an [`Answer`] that encodes its reply, or a [`Task`] of several
 //! requests. `transaction` has `MULTI` and `WATCH`, `keyspace` the commands about all keys, and `session` what they leave
-//! for later commands. [`connection`] decides when each command of a client starts.
+//! for later commands. `connection` decides when each command of a client starts.
 //!
 //! `command` knows no sockets, no users and no Lua, and it is told what time it is. Each module imports only those above it in this file.
 
@@ -30,13 +30,18 @@ mod transaction;
 
 mod session;
 
-pub mod connection;
+mod connection;
 
 pub use answer::{
     Answer, Moment, NOT_BEGUN, encode as encode_response, in_protocol, is_repeatable, refusal_message,
     refuse, reply_bytes, tells_size, unanswered,
 };
 pub use args::{Args, OwnedArgs};
+pub(crate) use connection::lanes::{Lanes, Start, Work};
+pub use connection::{
+    Answers, Buffer, CommandKind, Connection, Driver, KeyAccess, Label, Limits, Origin, Pause, Polls,
+    RunningTask, SLEEP_MAX, Ticket, WINDOW_BYTES, Written, large_bytes,
+};
 pub use error::{
     CommandError, err, integer, is, no_member, not_in_transaction, syntax, unknown_command,
     unknown_subcommand, wrong_arity,

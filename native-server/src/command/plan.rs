@@ -2,8 +2,7 @@
 
 use super::admin_call::AdminCall;
 use super::local;
-use kvorum_core::command::connection::Written;
-use kvorum_core::command::{Answer, Route, Task};
+use kvorum_core::command::{Answer, Route, Task, Written};
 use kvorum_core::data::Op;
 
 /// What is to be done about a command.

@@ -6,7 +6,7 @@ use super::flow::{LargeWrites, Publishing, ReadSize, ReadTurns, Throttled, trans
 use super::node::{ShardMail, Shared, ThreadCounters, ThreadNotices, Timing, Waiter, bump, pack};
 use crate::command::{Interruption, Moment, Task};
 use kvorum_core::base::{KeyspaceId, Micros, Now};
-use kvorum_core::command::connection::{Origin, Polls, RunningTask};
+use kvorum_core::command::{Origin, Polls, RunningTask};
 use kvorum_core::control::Input as ControlInput;
 use kvorum_core::data::{Input, Op, Presence, Refusal, Reply, Request, RequestId, Since};
 use kvorum_core::node::shard_of;

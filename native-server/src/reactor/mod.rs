@@ -20,7 +20,7 @@
 //!
 //! 1. `thread` gets an event for the socket. `clients/dispatch.rs` reads as much as the connection's memory budget allows,
 //!    and the parser finds the commands.
-//! 2. The connection's [state machine](kvorum_core::command::connection) says whether the `SET` may be planned while earlier
+//! 2. The connection's [state machine](kvorum_core::command::Connection) says whether the `SET` may be planned while earlier
 //!    commands are in flight, and when it starts: it may have to wait for one on the same key.
 //! 3. The machine calls its `Driver`, which is `clients/connection/driver.rs`. That applies the limits of `flow`, and puts
 //!    the request into the outbox of `context`.

@@ -46,7 +46,7 @@ pub trait Label {
 
 /// The kind of a command that gets a [`Label`].
 #[derive(Debug, Clone, Copy)]
-pub enum Kind<'a> {
+pub enum CommandKind<'a> {
     /// It is this one request.
     Request(&'a Op),
     /// It is a task.
@@ -83,7 +83,7 @@ pub trait Driver: Limits {
     fn has_hung_up(&self) -> bool;
 
     /// Returns a label for the command that was planned last.
-    fn label(&self, kind: Kind<'_>) -> Self::Label;
+    fn label(&self, kind: CommandKind<'_>) -> Self::Label;
 
     /// Sends a request to its shard. The reply goes to [`super::Connection::on_reply`].
     fn request(&mut self, sequence: u32, keyspace: KeyspaceId, op: Op, origin: Origin);

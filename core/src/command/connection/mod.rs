@@ -29,7 +29,7 @@ mod key_order;
 mod reads;
 
 pub use answers::{Answers, KeyAccess, WINDOW_BYTES, Written};
-pub use driver::{Buffer, Driver, Kind, Label, Limits};
+pub use driver::{Buffer, CommandKind, Driver, Label, Limits};
 pub use key_order::large_bytes;
 pub use polls::{Pause, Polls, SLEEP_MAX};
 pub use running::{RunningTask, Ticket};
@@ -67,7 +67,8 @@ enum Deferred {
     Planned(Route, bool),
 }
 
-/// See the module. `L` is the driver's [`Label`], and `B` its [`Buffer`].
+/// The commands of one client, from their planning to their answers. `L` is the driver's [`Label`],
+/// and `B` its [`Buffer`].
 #[derive(Debug)]
 pub struct Connection<L, B> {
     /// The commands in flight and their answers.
@@ -260,7 +261,8 @@ impl<L: Label, B: Buffer> Connection<L, B> {
         if access.writes && driver.is_throttling() {
             driver.throttle(&op);
         }
-        let open = Open { answer: Some(answer), access, hash, ..open(driver, Kind::Request(&op), may_write) };
+        let open =
+            Open { answer: Some(answer), access, hash, ..open(driver, CommandKind::Request(&op), may_write) };
         let may_share = waits && (open.is_silent || open.answer == Some(Answer::Ok));
         let sequence = self.answers.push(open);
         if scope != Scope::Nothing {
@@ -287,13 +289,13 @@ impl<L: Label, B: Buffer> Connection<L, B> {
             if driver.is_throttling() && step.may_write() {
                 driver.throttle(&Op::Run(Box::new(step.clone())));
             }
-            let sequence = self.answers.push(open(driver, Kind::Task, may_write));
+            let sequence = self.answers.push(open(driver, CommandKind::Task, may_write));
             self.lanes.push(sequence, scope, Work::Task(task));
         } else if let Some(message) = task.publication()
             && !is_first
             && message.byte_count() <= QUEUED_BYTES_MAX
         {
-            let sequence = self.answers.push(open(driver, Kind::Message, may_write));
+            let sequence = self.answers.push(open(driver, CommandKind::Message, may_write));
             self.messages.push_back((sequence, message.clone()));
         } else if !is_first || driver.holds_back(|| task.may_publish()) {
             self.deferred = Some(Deferred::Planned(Route::Run(task), may_write));
@@ -301,7 +303,7 @@ impl<L: Label, B: Buffer> Connection<L, B> {
             let count = driver.publish(message.clone());
             self.answers.plan(&mut driver.session(), |_, out| (out.integer(count as i64), Written::Answer));
         } else {
-            let sequence = self.answers.push(open(driver, Kind::Task, may_write));
+            let sequence = self.answers.push(open(driver, CommandKind::Task, may_write));
             self.run(driver, sequence, task);
         }
     }
@@ -618,7 +620,7 @@ fn scope_of(driver: &mut impl Driver) -> Scope {
 
 /// Describes the command that was planned last, as far as requests and tasks are alike.
 #[inline(always)]
-fn open<D: Driver>(driver: &mut D, kind: Kind<'_>, may_write: bool) -> Open<D::Label> {
+fn open<D: Driver>(driver: &mut D, kind: CommandKind<'_>, may_write: bool) -> Open<D::Label> {
     let label = driver.label(kind);
     let session = driver.session();
     Open {

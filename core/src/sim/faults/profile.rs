@@ -116,7 +116,7 @@ impl Profile {
         },
         Profile::with(
             "pipelines",
-            "connections that pipeline commands, transactions and flushes",
+            "connections that pipeline commands, transactions and flushes, and hang up",
             Hazard::Pipelines,
         ),
         Profile::with(

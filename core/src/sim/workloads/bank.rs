@@ -8,8 +8,7 @@
 use super::Workload;
 use super::context::{Context, Pending};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random, Reader, Writer};
-use crate::command::connection::lanes::{Lanes, Start, Work};
-use crate::command::{Moment, Scope};
+use crate::command::{Lanes, Moment, Scope, Start, Work};
 use crate::data::{Audit, Op, Reply, call_from_script, read_cell, version_of};
 use crate::ring::ClusterView;
 use crate::sim::checkers::{ACCOUNT_COUNT, Check, Ledger, Transfer};

@@ -1,4 +1,4 @@
-//! The simulator's driver of a [`connection::Connection`], which is the machine that the server drives too. It draws
+//! The simulator's driver of a [`command::Connection`], which is the machine that the server drives too. It draws
 //! what the server takes from its memory budget.
 
 mod commands;
@@ -11,10 +11,10 @@ pub use commands::{Parsed, commands, parse};
 pub use threads::{ClientId, Threads};
 
 use crate::base::{KeyspaceId, Micros, Now, Random};
-use crate::command::connection::{
-    self, Buffer, Driver, Kind, Label, Limits, Origin, Polls, RunningTask, Ticket,
+use crate::command::{
+    self, Args, Blocking, Buffer, CommandError, CommandKind, Driver, Encoded, Label, Limits, Moment, Origin,
+    Polls, Publication, RunningTask, Session, Task, Ticket,
 };
-use crate::command::{Args, Blocking, CommandError, Encoded, Moment, Publication, Session, Task};
 use crate::data::{Op, Reply, Request, Since};
 use crate::ring::ClusterView;
 use crate::sim::cluster::Cluster;
@@ -78,7 +78,7 @@ pub struct Client {
 /// A connection, from the words of its commands to its answers in RESP2.
 #[derive(Debug)]
 pub struct Connection {
-    pub commands: connection::Connection<(), Vec<u8>>,
+    pub commands: command::Connection<(), Vec<u8>>,
     pub client: Client,
 }
 
@@ -93,7 +93,7 @@ impl Connection {
         let mut client = Client { id, ..Client::default() };
         client.session.keyspace = keyspace;
         // The sequences soon wrap around.
-        Connection { commands: connection::Connection::new(u32::MAX - 3), client }
+        Connection { commands: command::Connection::new(u32::MAX - 3), client }
     }
 
     /// Whether all commands that it has taken are answered.
@@ -222,7 +222,7 @@ impl Driver for SimDriver<'_, '_> {
         self.client.is_closed
     }
 
-    fn label(&self, _: Kind<'_>) {}
+    fn label(&self, _: CommandKind<'_>) {}
 
     fn request(&mut self, sequence: u32, keyspace: KeyspaceId, op: Op, origin: Origin) {
         self.push(Waiter::Command(sequence), keyspace, op, origin);

@@ -8,7 +8,7 @@ use super::dispatch::Dispatcher;
 use crate::reactor::context::Context;
 use crate::reactor::node::LISTENING;
 use kvorum_core::base::Micros;
-use kvorum_core::command::connection::Pause;
+use kvorum_core::command::Pause;
 
 /// How long a command waits for the node. Clients do not notice a shorter start, and in a longer one their retries are slowed down.
 const START_TIMEOUT: Micros = Micros::from_millis(250);

@@ -3,7 +3,7 @@
 
 use super::work_list::WorkList;
 use kvorum_core::base::Micros;
-use kvorum_core::command::connection::large_bytes;
+use kvorum_core::command::large_bytes;
 use kvorum_core::data::Op;
 use std::collections::VecDeque;
 

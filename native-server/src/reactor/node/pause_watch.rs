@@ -1,7 +1,7 @@
 //! Detects pauses of the process for the admin port, which does not know how long a request has waited in its socket.
 
 use kvorum_core::base::{Micros, Now};
-use kvorum_core::command::connection::Pause;
+use kvorum_core::command::Pause;
 use std::sync::{Mutex, PoisonError};
 
 /// For this long after a pause, any request on the admin port may be old.

@@ -5,7 +5,7 @@ use super::histogram::{Histogram, bump};
 use crate::command::{CommandStats, Row, Summary};
 use crate::host::resp::Replies;
 use kvorum_core::base::Micros;
-use kvorum_core::command::connection::Label;
+use kvorum_core::command::Label;
 use kvorum_core::data::{Op, Refusal};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};

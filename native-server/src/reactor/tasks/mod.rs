@@ -17,8 +17,7 @@ use super::node::{Calls, Job, NUMBER_MAX, TASK_COUNT_MAX, Waiter, next_generatio
 use super::shards::submit_job;
 use crate::command::{Interruption, Task, reply_bytes};
 use kvorum_core::base::Micros;
-use kvorum_core::command::connection::{KeyAccess, Origin};
-use kvorum_core::command::{is_repeatable, tells_size};
+use kvorum_core::command::{KeyAccess, Origin, is_repeatable, tells_size};
 use kvorum_core::data::{Op, Presence, Refusal, Reply, Since};
 use requests::TaskRequests;
 use running::Running;

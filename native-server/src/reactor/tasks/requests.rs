@@ -2,7 +2,7 @@
 //! for their reply.
 
 use kvorum_core::base::KeyspaceId;
-use kvorum_core::command::connection::{Ticket, WINDOW_BYTES};
+use kvorum_core::command::{Ticket, WINDOW_BYTES};
 use kvorum_core::data::Op;
 use slab::Slab;
 use std::collections::VecDeque;

@@ -3,8 +3,7 @@
 use crate::command::{Moment, Task};
 use crate::reactor::node::Calls;
 use kvorum_core::base::{KeyspaceId, Now};
-use kvorum_core::command::connection::{KeyAccess, Origin, Polls, RunningTask, Ticket};
-use kvorum_core::command::{NOT_BEGUN, unanswered};
+use kvorum_core::command::{KeyAccess, NOT_BEGUN, Origin, Polls, RunningTask, Ticket, unanswered};
 use kvorum_core::data::{Op, Reply};
 use std::collections::VecDeque;
 use std::time::Instant;

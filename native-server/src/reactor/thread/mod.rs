@@ -25,7 +25,7 @@ use crate::peer::Greeting;
 use control_driver::ControlDriver;
 use failover::Failover;
 use kvorum_core::base::{MemberId, Micros};
-use kvorum_core::command::connection::SLEEP_MAX;
+use kvorum_core::command::SLEEP_MAX;
 use kvorum_core::data::{Input, Presence, Reply, RequestId};
 use kvorum_core::message::PeerMessage;
 use kvorum_core::node::Wanted;

@@ -1,9 +1,8 @@
 //! The table of the commands that a simulated node takes. The core's [`Session`] plans them, as in the server.
 
 use super::Node;
-use crate::command::connection::Written;
 use crate::command::{
-    Args, CommandError, OwnedArgs, Queued, Replies, Route, Session, Verb, call_of, err, is, route,
+    Args, CommandError, OwnedArgs, Queued, Replies, Route, Session, Verb, Written, call_of, err, is, route,
     unknown_command, unknown_subcommand, wrong_arity,
 };
 use crate::value::{Call, Definition};

@@ -5,8 +5,7 @@
 
 use super::{Connection, Node, Waiter, parse};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
-use crate::command::OwnedArgs;
-use crate::command::connection::{Polls, SLEEP_MAX};
+use crate::command::{OwnedArgs, Polls, SLEEP_MAX};
 use crate::data::{Presence, Reply};
 use crate::node::Input;
 use crate::sim::cluster::Timer;

@@ -8,8 +8,7 @@ use crate::reactor::context::{Context, TaskEvent};
 use crate::reactor::flow::{ReadSize, Reader};
 use crate::reactor::node::{Family, Timing, Waiter, waiter_of};
 use kvorum_core::base::{KeyspaceId, Micros, Now};
-use kvorum_core::command::connection::{Driver, Kind, Limits, Origin, Polls, RunningTask};
-use kvorum_core::command::{self, Publication};
+use kvorum_core::command::{self, CommandKind, Driver, Limits, Origin, Polls, Publication, RunningTask};
 use kvorum_core::data::{Op, Reply, Request, Since};
 use kvorum_core::ring::ClusterView;
 
@@ -102,11 +101,11 @@ impl Driver for ClientDriver<'_, '_> {
     }
 
     #[inline]
-    fn label(&self, kind: Kind<'_>) -> Timing {
+    fn label(&self, kind: CommandKind<'_>) -> Timing {
         let family = match kind {
-            Kind::Request(op) => Some(Family::of(op)),
-            Kind::Task => Some(Family::Other),
-            Kind::Message => None,
+            CommandKind::Request(op) => Some(Family::of(op)),
+            CommandKind::Task => Some(Family::Other),
+            CommandKind::Message => None,
         };
         self.client.timing(self.cx.now, family)
     }

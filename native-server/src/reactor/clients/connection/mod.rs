@@ -29,7 +29,7 @@ use driver::{Client, ClientDriver};
 use input::Input;
 use intake::{ARGUMENT_BYTES, Intake};
 use kvorum_core::base::{Micros, Now};
-use kvorum_core::command::connection::{self, Pause, WINDOW_BYTES};
+use kvorum_core::command::{Pause, WINDOW_BYTES};
 use kvorum_core::data::Presence;
 use output::Output;
 use slab::Slab;
@@ -50,7 +50,7 @@ const DRAIN_TIMEOUT: Micros = Micros::from_secs(1);
 const DRAIN_BYTES_MAX: usize = 64 << 20;
 
 /// The core's machine of a connection.
-pub type Commands = connection::Connection<Timing, Output>;
+pub type Commands = kvorum_core::command::Connection<Timing, Output>;
 
 /// The connections of a data thread. The key of each is its *place*.
 pub type Connections = Slab<Box<Connection>>;

@@ -3,7 +3,7 @@
 use crate::host::resp::Encoded;
 use crate::host::stream::Stream;
 use bytes::Bytes;
-use kvorum_core::command::connection::Buffer;
+use kvorum_core::command::Buffer;
 use std::collections::VecDeque;
 use std::io;
 
