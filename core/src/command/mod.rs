@@ -51,7 +51,7 @@ pub use mode_advice::without_mode_advice;
 pub use publication::{Publication, begin_answer};
 pub use queue::Queued;
 pub use reply::{Encoded, Protocol, Replies, double_text};
-pub use route::{Route, call_of, route};
+pub use route::{Route, call_of, plain_request, route};
 pub use scope::{Caller, Scope};
 pub use session::{ReplyMode, Session};
 pub use task::{Blocking, Interruption, LocalJob, LocalScript, Next, OneStep, ScanWalk, Task, TaskKind};

@@ -9,7 +9,7 @@ use super::error::{CommandError, err, wrong_arity};
 use super::scope::{Caller, Scope, needs_strong};
 use super::task::{Blocking, Fallback, KeyByKey, OneStep, Rename, Task, TaskKind};
 use crate::data::Op;
-use crate::value::{Available, Call, Command, Definition, Effect, Response, Split, Transaction};
+use crate::value::{Available, Call, Command, Definition, Effect, Expiry, Response, Split, Transaction};
 use alloc::{borrow::ToOwned, boxed::Box, string::String, sync::Arc};
 use bytes::Bytes;
 
@@ -51,6 +51,21 @@ pub fn check_arguments(call: &Call, caller: Caller) -> Result<(), CommandError> 
 /// The core's error about an argument.
 fn error_of(text: &str) -> CommandError {
     err(text.strip_prefix("ERR ").unwrap_or(text).to_owned())
+}
+
+/// Returns the request for `GET key` or `SET key value`, which are most of all commands, without the cost of a
+/// [`Call`]. A shard takes it in either kind of keyspace.
+#[inline(always)] // The request is built where it is needed, and not copied.
+pub fn plain_request(args: Args<'_>) -> Option<(Op, Answer)> {
+    let word = |at| Bytes::copy_from_slice(args.get(at));
+    match (args.get(0), args.len()) {
+        (b"GET" | b"get", 2) => Some((Op::Get { key: word(1), r: None }, Answer::Value)),
+        (b"SET" | b"set", 3) => {
+            let op = Op::Put { key: word(1), value: word(2), context: None, expiry: Expiry::Never, w: None };
+            Some((op, Answer::Ok))
+        }
+        _ => None,
+    }
 }
 
 /// Decides how a call is asked. Without `may_wait` a blocking command answers at once.

@@ -8,10 +8,9 @@ use super::session::Session;
 use super::table::{CommandId, Verb, find};
 use super::{local, login, route, sentinel, tracking, transaction};
 use crate::host::resp::{Args, OwnedArgs, Replies};
-use bytes::Bytes;
 use kvorum_core::base::Micros;
-use kvorum_core::command::{Answer, encode_response, is, without_mode_advice};
-use kvorum_core::data::{Expiry, Op};
+use kvorum_core::command::{Answer, encode_response, is, plain_request, without_mode_advice};
+use kvorum_core::data::Op;
 use kvorum_core::node::mode_of;
 
 const NO_FEED: &str =
@@ -71,8 +70,7 @@ fn without_given_advice(error: CommandError, node: &dyn NodeFacts) -> CommandErr
     CommandError { code: error.code, message: message.into() }
 }
 
-/// The request for `GET key` and `SET key value`, which are most of all commands; `None` if [`plan`] has to be asked. Inlined, this builds
-/// the request where it is needed, while a [`Plan`] is copied on its way out of several functions.
+/// The fast path for the core's [`plain_request`], in a session that needs no check. `None` if [`plan`] has to be asked.
 #[inline(always)]
 pub fn plan_plain(args: Args<'_>, session: &Session) -> Option<(CommandId, Op, Answer)> {
     if session.multi.is_open()
@@ -82,15 +80,8 @@ pub fn plan_plain(args: Args<'_>, session: &Session) -> Option<(CommandId, Op, A
     {
         return None;
     }
-    let word = |at| Bytes::copy_from_slice(args.get(at));
-    match (args.get(0), args.len()) {
-        (b"GET" | b"get", 2) => Some((CommandId::GET, Op::Get { key: word(1), r: None }, Answer::Value)),
-        (b"SET" | b"set", 3) => {
-            let op = Op::Put { key: word(1), value: word(2), context: None, expiry: Expiry::Never, w: None };
-            Some((CommandId::SET, op, Answer::Ok))
-        }
-        _ => None,
-    }
+    let (op, answer) = plain_request(args)?;
+    Some((if matches!(op, Op::Get { .. }) { CommandId::GET } else { CommandId::SET }, op, answer))
 }
 
 impl AdminCallDone {

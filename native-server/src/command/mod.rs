@@ -1,4 +1,4 @@
-//! The commands of Redis clients: from arguments to typed requests, and from replies back to RESP.
+//! The commands of Redis clients, from their arguments to a plan. The core encodes the replies of shards.
 //!
 //! Read `dispatch` first, which turns a command into a [`Plan`]. It is answered in one of three ways. [`local`] answers from what the thread
 //! knows. A command for one shard becomes an [`Op`](kvorum_core::data::Op) with an [`Answer`](kvorum_core::command::Answer) that says how to encode the reply. A command

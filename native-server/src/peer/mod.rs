@@ -4,7 +4,8 @@
 //!
 //! Messages may be lost: a full queue drops them, and a sender that needs an answer asks again. A connection begins
 //! with a hello in both directions. Strangers, such as members of another cluster, may speak to the control plane
-//! only. `peer` knows no keys and decides nothing about members.
+//! only. `peer` checks who speaks for a member, and picks the link by a message's kind and size. It knows no keys, and
+//! does not decide who is a member.
 
 mod greeting;
 mod note;

@@ -3,7 +3,8 @@
 //!
 //! For each command the driver asks [`Connection::may_plan`], plans it through [`Answers::plan`], and hands
 //! its route to [`Connection::submit`]. After input or replies it calls [`Connection::start_deferred`] and
-//! [`Connection::start_queued`] if they are due.
+//! [`Connection::start_queued`] if they are due. A *queued* command waits for its key or its journal, and later
+//! commands are still taken. A *deferred* one waits until all earlier ones are answered, and none is taken meanwhile.
 //!
 //! | part | its rule |
 //! | --- | --- |
@@ -590,6 +591,14 @@ impl<L: Label, B: Buffer> Connection<L, B> {
         if self.has_task {
             driver.hang_up_task(since);
         }
+    }
+
+    /// The client's socket has failed. Its commands still run, because it may not have meant to read their
+    /// answers. `has_input`: the driver has bytes of it left. Returns false if no command is left to start, so
+    /// that the driver may drop the connection.
+    pub fn on_socket_error(&mut self, has_input: bool) -> bool {
+        self.discard_answers();
+        has_input || self.has_unstarted()
     }
 
     /// Nobody will read the answers. They are not encoded any more, and later reads of single keys are skipped.

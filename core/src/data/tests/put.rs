@@ -1,6 +1,6 @@
 //! Puts: when one is done, and what becomes of one that meets a newer write.
 
-use super::alone::{Alone, cell, outrun, set, write};
+use super::alone::{Alone, cell, cell_at, outrun, read, set, write};
 use super::world::{Sent, World, is_done};
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId};
 use crate::data::{Expiry, Input, Op, Refusal, Reply, WriteReply};
@@ -135,6 +135,19 @@ fn a_put_that_was_handed_over_is_not_for_a_client_that_has_gone() {
     node.answer(outrun_there(newer + 50));
     assert!(matches!(node.reply(id), Some(Reply::Refused(Refusal::InDoubt { .. }))), "{:?}", node.reply(id));
     assert!(node.sent.is_empty(), "{:?}", node.sent);
+}
+
+/// The put would take the newer write into its context, and an owner that lacks that write would not object.
+#[test]
+fn a_put_whose_client_has_gone_does_not_cover_a_newer_sibling_that_its_read_finds() {
+    let mut node = Alone::new(5, &[]);
+    node.arrange(|topology| topology.keyspaces[0].resolve = Resolve::Siblings);
+    let id = node.ask(set(key_of_others(&node), b"old", None));
+    node.tell(Input::HungUp { first: id, last: id });
+    let newer = cell_at(Hlc::from_millis(node.now.wall.as_millis() + 50).0, Some(b"new"));
+    node.answer(read(|_| Some(ReadAnswer::Cell(newer.clone()))));
+    assert!(matches!(node.reply(id), Some(Reply::Refused(Refusal::TryAgain(_)))), "{:?}", node.reply(id));
+    assert!(!node.sent.iter().any(|(.., message)| matches!(message, DataMessage::Forward(_))));
 }
 
 #[test]

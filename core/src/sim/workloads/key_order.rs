@@ -5,7 +5,7 @@
 //! The writes that the first connection has left behind must not replace the rival's.
 
 use super::Workload;
-use super::connection::{ClientId, Threads};
+use super::connection::{ClientId, PAUSE_MIN, Threads};
 use super::context::Context;
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
 use crate::data::Reply;
@@ -20,9 +20,6 @@ use crate::version::{Cell, Resolve};
 use alloc::{collections::VecDeque, format, string::String, vec, vec::Vec};
 use bytes::Bytes;
 use core::ops::Range;
-
-/// A node must find a pause of this length.
-const PAUSE_MIN: Micros = Micros::from_millis(260);
 
 /// A write that begins later after a hang-up gets a newer stamp, and only its read finds the rival's write.
 const BACKDATED_WITHIN: Micros = Micros::from_millis(4_500);

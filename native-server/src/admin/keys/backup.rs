@@ -1,6 +1,9 @@
 //! `/backup/survey`, `/backup/page` and `/backup/journal`: the queries of `kvorum backup`. The core's [`Responder`] makes
 //! the answers, and this file runs its tasks. With `member=NAME` this node relays the request, so the command needs to
 //! reach only one admin port.
+//!
+//! A *survey* tells a member's topology and where it has hints. A *page* has some of its copies of available keys. A
+//! *journal* is the replicated state of a strong partition.
 
 use crate::admin::state::Admin;
 use crate::api::backup::wire::{JournalParameters, path_of};
@@ -46,7 +49,8 @@ pub async fn survey(
     if login.user.is_admin() {
         return answer;
     }
-    // The members' secret has all rights. Another member has answered this node, so it is taken out here.
+    // The members' secret grants all rights, so only administrators get it. It is taken out here, and not by the member
+    // that answers, because a relayed query has this node's login.
     let answer = Answer::decode(&Query::Survey, &answer).and_then(|mut answer| {
         if let Answer::Survey(survey) = &mut answer {
             survey.topology.users = Users::without_secret(&survey.topology.users)?;

@@ -98,7 +98,7 @@ impl Manifest {
             topology: BASE64_STANDARD.encode(bytes),
         }
     }
-    /// Notes what a restore needs of the topology's extension.
+    /// Writes down the extension of the collector's header, which has only these two fields set.
     pub fn set_extension(&mut self, Extension { single, settings, .. }: &Extension) {
         (self.single, self.standalone, self.keyspace_events) =
             (*single, settings.standalone, settings.keyspace_events);

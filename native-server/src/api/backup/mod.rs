@@ -1,7 +1,9 @@
 //! The formats of a backup: a `folder` or a `stream`, which holds a `manifest` and blocks of `keys`. `wire` has the URLs at which
 //! members are asked for their copies.
 //!
-//! [`kvorum_core::backup`] decides what a backup holds. `admin/keys/backup.rs` answers its queries, and `cli/backup.rs` writes the backup.
+//! [`kvorum_core::backup`] decides which keys and settings a backup holds, and when it has all of them. The formats here only
+//! make sure that a reader can tell whether all of that was written: the manifest, or the end of a stream, comes last.
+//! `admin/keys/backup.rs` answers its queries, and `cli/backup.rs` writes the backup.
 //! `server/restore.rs` makes a data folder from it, and `cli/restore.rs` writes its `contents` to a running cluster. This module knows no
 //! sockets and no engine.
 

@@ -1,4 +1,6 @@
-//! Keeps the runs of records that the collector writes while it reads a journal, in the compressed blocks of a backup.
+//! Temporary files for the collector, in the compressed blocks of a backup. A strong partition may not fit in memory, so
+//! the collector writes its records out in sorted *runs*, and merges them at the end. Run 0 has the records as an owner
+//! sent them, and later runs have what was changed meanwhile.
 
 use super::spool::Spool;
 use crate::api::backup::keys::{KeysWriter, Seal, read_block};
@@ -6,7 +8,7 @@ use kvorum_core::backup::{Entry, JOURNAL_MEMORY_BYTES, Record};
 use kvorum_core::base::KeyspaceId;
 use std::path::Path;
 
-/// The least size of a file of the first run, which has the pages. Any other run has one file.
+/// The least size of a file of run 0. Any other run has one file.
 const PAGES_FILE_BYTES: u64 = 4 << 20;
 /// A record has no keyspace, so that field of its entry says whether it is a deletion.
 const PRESENT: KeyspaceId = KeyspaceId(0);

@@ -127,6 +127,7 @@ impl Dispatcher {
                     let arguments = connection.parser.lend();
                     let args = arguments.of(&bytes[at..]);
                     let verb = || find(args.get(0)).map(|spec| spec.verb);
+                    // A command that may not be planned yet stays in the buffer, and `may_parse` is false until its turn.
                     if connection.commands.may_plan(&connection.client.session, args, verb) {
                         if self.mode != Mode::Loading {
                             self.command(cx, connection, args);

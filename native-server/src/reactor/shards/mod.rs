@@ -192,6 +192,7 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
             match output {
                 Output::Reply { id, reply } => self.route_reply(*id, reply),
                 Output::Send { to, partition, message } => {
+                    // The placeholder is dropped, and never sent.
                     let message = std::mem::replace(message, DataMessage::HintsAsked { op: 0 });
                     self.outputs.send(self.cx, *to, &PeerMessage::Data { partition: *partition, message });
                 }
@@ -214,10 +215,12 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
             }
         };
         let Some(later) = later else { return };
-        if reply_bytes(reply) < COUNTED_BYTES {
-            later.push((id, std::mem::replace(reply, Reply::Count(0))));
+        // The shard drops the placeholder.
+        let reply = std::mem::replace(reply, Reply::Count(0));
+        if reply_bytes(&reply) < COUNTED_BYTES {
+            later.push((id, reply));
         } else {
-            let large = self.cx.shared.transit.admit(id, std::mem::replace(reply, Reply::Count(0)));
+            let large = self.cx.shared.transit.admit(id, reply);
             self.cx.shared.mailboxes[thread].send(Mail::LargeReply(large));
         }
     }
@@ -231,8 +234,8 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
             match output {
                 Output::Reply { .. } | Output::Send { .. } => unreachable!("`send_ready` has taken them"),
                 // No guards on these arms: with one, every output is copied before it is matched.
-                Output::Log { write, is_synced } => {
-                    if is_synced || write.bytes() > INLINE_BYTES_MAX {
+                Output::Log { write, is_synced: must_sync } => {
+                    if must_sync || write.bytes() > INLINE_BYTES_MAX {
                         driver.workers.write(write);
                     } else {
                         let done = write.run(&mut driver.disk);

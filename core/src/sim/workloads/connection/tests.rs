@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::MemberId;
-use crate::command::OwnedArgs;
+use crate::command::{OwnedArgs, plain_request};
 use crate::data::{Presence, ReadReply, WriteReply};
 use crate::version::{Hlc, Stamp};
 use alloc::{collections::VecDeque, format, string::String};
@@ -135,4 +135,26 @@ fn a_node_that_stops_tells_what_is_not_done_from_what_is_in_doubt() {
     let answers = bench.answers();
     let codes: Vec<_> = answers.split(' ').filter(|word| word.starts_with('-')).collect();
     assert_eq!(codes, ["-TRYAGAIN", "-INDOUBT", "-TRYAGAIN"]);
+}
+
+#[test]
+fn after_a_socket_error_the_writes_still_run_and_later_reads_do_not() {
+    let mut bench = Bench::of("get a; set a 1");
+    bench.requests();
+    bench.unparsed.extend(["get b", "set b 2"]);
+    assert!(bench.connection.commands.on_socket_error(false), "a write is queued");
+    bench.reply();
+    assert_eq!(bench.rounds(), ["0 set a 1, 0 set b 2"]);
+    assert_eq!(bench.answers(), "");
+    assert!(!bench.connection.commands.on_socket_error(false));
+}
+
+#[test]
+fn the_fast_path_makes_the_same_requests_as_routing() {
+    for line in ["get a", "GET a", "set a 1", "SET a 1"] {
+        let mut bench = Bench::of(line);
+        bench.requests();
+        let args = OwnedArgs::of_words(line.split(' ').map(str::as_bytes));
+        assert_eq!(plain_request(args.as_args()).unwrap().0, bench.in_flight[0].1.op);
+    }
 }

@@ -20,6 +20,9 @@ const WAKE_DELAY_MAX: u64 = 300;
 /// One turn in twenty takes up to this long.
 const LONG_TURN_MAX: u64 = 20_000;
 
+/// A thread must notice a pause of this length.
+pub const PAUSE_MIN: Micros = Micros::from_millis(260);
+
 /// Names a connection.
 pub type ClientId = u32;
 
@@ -38,6 +41,9 @@ struct Thread {
     wake_at: Option<Micros>,
     /// It has read its input, and has not handed the requests over yet.
     is_in_turn: bool,
+    /// When it last ran, and whether it was paused since it last read its input. Only the checks use these.
+    ran_at: Micros,
+    was_paused: bool,
 }
 
 /// A connection, and what is on its way to its thread.
@@ -171,10 +177,15 @@ impl Threads {
         if host.is_paused || host.node.is_none() {
             return;
         }
+        thread.was_paused |= now.since(core::mem::replace(&mut thread.ran_at, now)) >= PAUSE_MIN;
         if !core::mem::replace(&mut thread.is_in_turn, true) {
+            let was_paused = take(&mut thread.was_paused);
             thread.polls.begin_turn(host.now(now), true);
             let node = &mut Node::new(cx.cluster, at, cx.request_time, &thread.polls, &mut self.random);
-            self.sockets.values_mut().filter(|it| it.node == at).for_each(|socket| socket.serve(node));
+            self.sockets
+                .values_mut()
+                .filter(|it| it.node == at)
+                .for_each(|socket| socket.serve(node, was_paused));
             if self.random.chance(1, 20) {
                 let time = Micros(self.random.between(1, LONG_TURN_MAX));
                 return self.wake_after(cx, at, time);
@@ -234,7 +245,7 @@ impl Socket {
     }
 
     /// The part of a turn for one connection.
-    fn serve(&mut self, node: &mut Node<'_>) {
+    fn serve(&mut self, node: &mut Node<'_>, was_paused: bool) {
         if let Some(pause) = node.polls.pause() {
             self.connection.commands.on_pause(node.now, pause, !self.unparsed.is_empty());
         }
@@ -243,7 +254,7 @@ impl Socket {
             self.connection.commands.on_read(node.now);
         }
         self.start_commands(node);
-        self.note_fresh_requests(node);
+        self.note_fresh_requests(was_paused);
         if self.connection.client.is_closed && !core::mem::replace(&mut self.is_hang_up_reported, true) {
             self.connection.hang_up(node);
         }
@@ -251,12 +262,12 @@ impl Socket {
             self.connection.on_reply(node, waiter, reply);
         }
         self.start_commands(node);
-        self.note_fresh_requests(node);
+        self.note_fresh_requests(was_paused);
     }
 
-    /// Goes by what the thread has seen, and not by what the connection has made of it.
-    fn note_fresh_requests(&mut self, node: &Node<'_>) {
-        let is_closed_in_pause = self.connection.client.is_closed && node.polls.pause().is_some();
+    /// Goes by what has happened, and not by what the polls and the connection have made of it.
+    fn note_fresh_requests(&mut self, was_paused: bool) {
+        let is_closed_in_pause = self.connection.client.is_closed && was_paused;
         if !self.is_hang_up_reported && !is_closed_in_pause {
             self.fresh_keys
                 .extend(self.connection.client.outbox.iter().filter_map(|(_, it)| it.op.key().cloned()));

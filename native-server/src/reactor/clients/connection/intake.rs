@@ -47,7 +47,7 @@ impl Intake {
         self.waited_at = self.received;
     }
 
-    /// Whether all is read that the client can have sent before that wait ended.
+    /// Whether more was read since that wait than sockets can buffer. A hang-up that comes now is newer than the wait.
     pub fn is_past_wait(&self) -> bool {
         self.received - self.waited_at > SOCKET_BYTES_MAX
     }

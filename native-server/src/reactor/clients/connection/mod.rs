@@ -171,7 +171,8 @@ impl Connection {
         own == until
     }
 
-    /// The node leaves the client's input unread from this time.
+    /// The node leaves the client's input unread from this time. The core has to know that, because a hang-up arrives
+    /// behind that input, and so may be as old as the wait.
     fn begin_wait(&mut self, since: Now) {
         self.intake.begin_wait();
         self.commands.set_held_since(Some(since.wall));
@@ -384,22 +385,16 @@ impl Connection {
         self.on_socket_error();
     }
 
-    /// The client is gone. The commands that have arrived still run, because it may not have meant to read their
-    /// answers.
+    /// The client is gone. The connection stays for as long as the core has commands of it to run.
     #[cold]
     fn on_socket_error(&mut self) {
-        let has_commands = match self.phase {
-            Phase::Open => self.has_unstarted(),
-            Phase::Broken => false,
-            _ => self.commands.has_unstarted(),
-        };
-        if !has_commands {
+        let has_input = matches!(self.phase, Phase::Open) && self.has_input();
+        if self.is_broken() || !self.commands.on_socket_error(has_input) {
             return self.abort();
         }
         if matches!(self.phase, Phase::Draining { .. }) {
             self.phase = Phase::Closing;
         }
-        self.commands.discard_answers();
         self.commands.answers.buffer.clear();
     }
 
