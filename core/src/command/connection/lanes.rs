@@ -280,7 +280,7 @@ impl Lanes {
     }
 
     /// Returns whether [`Lanes::take_due`] has a batch.
-    #[inline]
+    #[inline(always)]
     pub fn is_due(&self, window: usize) -> bool {
         let is_free =
             |next: &Entry| self.may_open(next.task().is_some(), window) && !self.busy.contains(&next.lane);

@@ -338,7 +338,7 @@ impl<L: Label, B: Buffer> Connection<L, B> {
     }
 
     /// The requests from before a `SELECT` come first.
-    #[inline]
+    #[inline(always)] // Runs several times for each command, and mostly finds nothing that waits.
     fn is_batch_due(&self) -> bool {
         self.lanes.is_due(self.answers.window()) && self.keys.is_idle()
     }

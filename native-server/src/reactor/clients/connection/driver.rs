@@ -100,7 +100,7 @@ impl Driver for ClientDriver<'_, '_> {
         has_hung_up(&self.client.stream)
     }
 
-    #[inline]
+    #[inline(always)] // Its callers know the kind.
     fn label(&self, kind: CommandKind<'_>) -> Timing {
         let family = match kind {
             CommandKind::Request(op) => Some(Family::of(op)),
