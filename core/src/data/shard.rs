@@ -231,7 +231,7 @@ impl Shard {
     fn on_work(&mut self, id: u64, done: WorkDone) {
         let cx = &mut self.cx;
         match done {
-            WorkDone::Job(done) => cx.store.on_job(done),
+            WorkDone::Job(done) => cx.store.on_job(&mut cx.out, done),
             WorkDone::Measured(space) => cx.store.on_measured(space),
             WorkDone::Kept(done) => {
                 if !cx.store.on_kept(&mut cx.out, done) {

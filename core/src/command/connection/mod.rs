@@ -601,7 +601,7 @@ impl<L: Label, B: Buffer> Connection<L, B> {
         has_input || self.has_unstarted()
     }
 
-    /// Nobody will read the answers. They are not encoded any more, and later reads of single keys are skipped.
+    /// Nobody will read the answers. Those in flight are not encoded, and later reads of single keys are skipped.
     pub fn discard_answers(&mut self) {
         self.is_unheard = true;
         self.answers.silence_all();

@@ -8,7 +8,8 @@
 //! 1. It asks all members twice a second. An answer counts for a few seconds from its question, so a late
 //!    one proves nothing. Silence counts as "no", and a report of damage stands until a newer answer replaces it.
 //! 2. A member may not have met its damage yet, or have forgotten it in a restart. So the question of a
-//!    damaged node makes it read all its data first (`data/repair/scrub.rs`).
+//!    damaged node makes it read all its data first (`data/repair/scrub.rs`). If one member has held the
+//!    refill up for long, the others' reads are old, and all read again.
 //! 3. Only the node itself proposes its refill, and checks the answers when it computes the next topology.
 //! 4. It goes on asking, because its shards erase later, and check the answers again (`data/repair/release.rs`).
 //!
@@ -82,6 +83,10 @@ pub(crate) struct Refill {
     ask_at: Option<Micros>,
     /// The newest answer of each member, with the time of its question.
     answers: VecMap<MemberId, (DataHealth, Micros)>,
+    /// When the first question with this nonce was sent.
+    asked_since: Option<Micros>,
+    /// For each member, the last of those questions that it has answered without reporting damage.
+    heard_at: VecMap<MemberId, Micros>,
     scrub: Scrub,
 }
 
@@ -104,9 +109,15 @@ impl Refill {
     /// A shard has read damaged data.
     pub fn on_damaged(&mut self) {
         if !core::mem::replace(&mut self.is_damaged, true) {
-            self.nonce = self.nonce.wrapping_add(1);
-            self.answers.retain(|_, (health, _)| *health == DataHealth::Damaged);
+            self.begin_anew();
         }
+    }
+
+    /// Voids all answers but the reports of damage, and has the members read their data again.
+    fn begin_anew(&mut self) {
+        self.nonce = self.nonce.wrapping_add(1);
+        self.answers.retain(|_, (health, _)| *health == DataHealth::Damaged);
+        (self.asked_since, self.heard_at) = (None, VecMap::new());
     }
 
     /// A shard has read all data of these groups without an error.
@@ -147,6 +158,7 @@ impl Refill {
         self.ask_at = Some(now + ASK_EVERY);
         // No member should read all its data for a refill that cannot be decided.
         if is_decided || Departure::new(*me, Leave::Refill).obstacle(topology, is_down).is_none() {
+            self.asked_since.get_or_insert(now);
             let question = HealthQuestion { nonce: self.nonce, sent: now, wants_scrub: self.wants_repair() };
             let others = topology.members.iter().filter(|member| member.id != *me);
             others.for_each(|member| out.say(member.id, Word::AskHealth(question)));
@@ -176,8 +188,17 @@ impl Refill {
         let is_newer = |(_, sent): &(DataHealth, Micros)| {
             *sent < question.sent || (*sent == question.sent && health == DataHealth::Damaged)
         };
-        if question.nonce == self.nonce && self.answers.get(&from).is_none_or(is_newer) {
-            self.answers.insert(from, (health, question.sent));
+        if question.nonce != self.nonce || !self.answers.get(&from).is_none_or(is_newer) {
+            return;
+        }
+        self.answers.insert(from, (health, question.sent));
+        if let Some(began) = self.asked_since.filter(|_| health != DataHealth::Damaged) {
+            // A short silence must not undo reads that have taken hours.
+            let heard_at = self.heard_at.insert(from, question.sent).unwrap_or(began);
+            if self.wants_repair() && question.sent.since(heard_at) > heard_at.since(began).max(ANSWER_LASTS)
+            {
+                self.begin_anew();
+            }
         }
     }
 

@@ -89,7 +89,24 @@ fn an_old_answer_does_not_stand_in_for_a_member_that_has_fallen_silent() {
     run_with_shards(&mut world, &[2], 5_000);
     assert_eq!((wait_of(&world, 0), discard_count(&world)), (Some(RefillWait::Silent(world.member(1))), 0));
     world.heal();
-    world.run(3_000);
+    run_with_shards(&mut world, &[1, 2], 3_000);
+    assert_eq!(discard_count(&world), 1);
+}
+
+#[test]
+fn after_a_long_wait_for_one_member_the_others_have_to_read_their_data_again() {
+    let mut world = formed(3, None);
+    world.feed(0, Input::Damaged);
+    run_with_shards(&mut world, &[1], 2_000);
+    world.stop(2, Stop::Kill);
+    world.run(60_000);
+    world.start(2);
+    run_with_shards(&mut world, &[2], 8_000);
+    assert_eq!(
+        (wait_of(&world, 0), discard_count(&world)),
+        (Some(RefillWait::Scrubbing(world.member(1))), 0)
+    );
+    run_with_shards(&mut world, &[1, 2], 3_000);
     assert_eq!(discard_count(&world), 1);
 }
 

@@ -35,7 +35,12 @@ impl Store {
     pub fn on_log_sync(&mut self, done: lsm::LogSyncDone) {
         self.db.on_log_sync(done);
     }
-    pub fn on_job(&mut self, done: lsm::JobDone) {
+
+    /// Damage that a compaction meets counts like that of a read. The job is repeated, and only the first is reported.
+    pub fn on_job(&mut self, out: &mut Outbox, done: lsm::JobDone) {
+        if let Some(error @ lsm::Error::Corruption { .. }) = done.error().filter(|_| !self.is_damaged) {
+            self.report_unreadable(out, None, error.clone());
+        }
         self.db.on_job(done);
     }
 

@@ -3,9 +3,10 @@
 use super::alone::{Alone, cell, cell_at};
 use crate::base::{MemberId, Micros, PartitionId, Random};
 use crate::data::Audit;
-use crate::data::{Op, Reply};
+use crate::data::{Input, Op, Reply};
 use crate::lsm::{Batch, Options};
 use crate::message::{DataMessage, Reason};
+use crate::storage::{FileKind, Storage};
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -92,4 +93,22 @@ fn a_cell_that_cannot_be_read_is_named_and_its_partition_is_not_compared() {
     assert_eq!(alone.unreadable.len(), 1);
     assert!(alone.unreadable[0].to_string().contains("k"), "{}", alone.unreadable[0]);
     assert_eq!(alone.shard.tree_sums(partition, None), None, "it is not compared");
+}
+
+#[test]
+fn damage_that_only_a_compaction_meets_is_reported() {
+    let mut alone = Alone::new(3, &[]);
+    alone.hold(Reason::Repair, &alone.key(), &cell(Some(b"1")));
+    alone.shard.compact();
+    alone.wait(Micros::from_secs(3));
+    let table = alone.disk.list().unwrap().into_iter().find(|file| file.kind == FileKind::Table).unwrap();
+    alone.hold(Reason::Repair, &alone.key(), &cell_at(9, Some(b"2")));
+    alone.disk.rot(table, 0, 1);
+    // No time passes, so no background work reads the table.
+    alone.tell(Input::Wake);
+    assert_eq!(alone.unreadable, []);
+    alone.shard.compact();
+    alone.tell(Input::Wake);
+    assert_eq!(alone.unreadable.len(), 1);
+    assert!(alone.shard.context().store.is_damaged());
 }

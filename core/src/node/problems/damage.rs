@@ -22,6 +22,10 @@ fn outlook(view: &ClusterView, name: &str) -> (String, Remedy) {
         let outlook = "it keeps its data while partitions are merged from all members";
         return (outlook.into(), Remedy::AwaitOrReplaceDisk(name.into()));
     }
+    // An accepted loss has kept its data for the merge, or the damage came while it caught up.
+    if is_under_way && topology.member(view.me).is_some_and(|member| !member.has_void_data()) {
+        return ("it keeps its data while it catches up".into(), Remedy::AwaitOrReplaceDisk(name.into()));
+    }
     if view.refill.was_refilled && !is_under_way {
         return ("it was refilled once since its start, and is not refilled again".into(), replace);
     }

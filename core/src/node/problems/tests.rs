@@ -267,5 +267,10 @@ fn a_damaged_node_says_what_its_refill_waits_for() {
         "merged",
         "does not advance",
     );
+    expect(
+        &|view| Arc::make_mut(&mut view.view.topology).members[0].refilling = true,
+        "keeps its data while it catches up",
+        "replace the disk of n0",
+    );
     expect(&|view| view.refill.was_refilled = true, "not refilled again", "replace the disk of n0");
 }

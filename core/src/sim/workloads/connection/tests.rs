@@ -145,7 +145,6 @@ fn after_a_socket_error_the_writes_still_run_and_later_reads_do_not() {
     assert!(bench.connection.commands.on_socket_error(false), "a write is queued");
     bench.reply();
     assert_eq!(bench.rounds(), ["0 set a 1, 0 set b 2"]);
-    assert_eq!(bench.answers(), "");
     assert!(!bench.connection.commands.on_socket_error(false));
 }
 

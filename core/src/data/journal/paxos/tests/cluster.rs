@@ -280,7 +280,7 @@ impl Node {
                     let (token, page) = cx.on_page(id, result).unwrap();
                     paxos.on_page(cx, token, page);
                 }
-                WorkDone::Job(done) => cx.store.on_job(done),
+                WorkDone::Job(done) => cx.store.on_job(&mut cx.out, done),
                 _ => panic!("Paxos asks for no other work"),
             },
             Some(_) => {}
