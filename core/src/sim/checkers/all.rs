@@ -146,6 +146,10 @@ impl Checkers {
             {
                 self.held.on_dropped(at, PartitionId(*partition as u16));
                 self.refills.on_dropped(cluster, findings, at);
+                let own = node.view().and_then(|view| view.topology.member(view.me));
+                if let Some(own) = own.filter(|own| own.refilling) {
+                    self.paxos.on_disk_lost(Some(own.id));
+                }
             }
         }
 

@@ -132,7 +132,7 @@ impl PaxosChecker {
         })
     }
 
-    /// The script has taken a member's votes from its disk. Rule 4 shows it if that member is counted again.
+    /// The script, or a refill, has taken a member's votes from its disk. Rule 4 shows it if that member is counted again.
     /// While no node runs its number is not known, and all acceptors begin again.
     pub fn on_disk_lost(&mut self, member: Option<MemberId>) {
         self.journals.values_mut().for_each(|journal| {
