@@ -24,6 +24,9 @@ use core::ops::Range;
 /// A write that begins later after a hang-up gets a newer stamp, and only its read finds the rival's write.
 const BACKDATED_WITHIN: Micros = Micros::from_millis(4_500);
 
+/// A node may gather inputs for a millisecond before it stamps a write, and stamps count in milliseconds.
+const STAMPED_WITHIN: Micros = Micros::from_millis(2);
+
 type Key = (KeyspaceId, String);
 
 pub(crate) struct KeyOrder {
@@ -262,7 +265,7 @@ fn blind_until(
             unseen.start
         }
         None if !has_begun => unseen.start,
-        _ => unseen.end,
+        _ => unseen.end + STAMPED_WITHIN,
     }
 }
 

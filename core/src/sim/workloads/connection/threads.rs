@@ -42,7 +42,7 @@ struct Thread {
     /// It has read its input, and has not handed the requests over yet.
     is_in_turn: bool,
     /// When it last ran, and whether it was paused since it last read its input. Only the checks use these.
-    ran_at: Micros,
+    ran_at: Option<Micros>,
     was_paused: bool,
 }
 
@@ -177,7 +177,7 @@ impl Threads {
         if host.is_paused || host.node.is_none() {
             return;
         }
-        thread.was_paused |= now.since(core::mem::replace(&mut thread.ran_at, now)) >= PAUSE_MIN;
+        thread.was_paused |= thread.ran_at.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN);
         if !core::mem::replace(&mut thread.is_in_turn, true) {
             let was_paused = take(&mut thread.was_paused);
             thread.polls.begin_turn(host.now(now), true);
