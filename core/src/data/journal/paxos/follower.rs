@@ -184,7 +184,7 @@ impl Follower {
             return;
         }
         let (journal, state, now) = (self.journals.get_mut(id), &cx.store.journal(id).state, cx.now().mono);
-        let Some((_, source)) = journal.commit.filter(|(commit, _)| *commit > state.applied) else {
+        let Some((commit, source)) = journal.commit.filter(|(commit, _)| *commit > state.applied) else {
             // A source that was given up has cleared the commit too, and then the gap is still there.
             if journal.commit.take().is_some() {
                 (journal.shortage, journal.are_steps_gone) = (None, false);
@@ -195,6 +195,11 @@ impl Follower {
             }
             return;
         };
+        // The source of the earlier pages is lost, and no leader decides its last steps again during a merge.
+        let is_ahead = state.side.as_ref().is_some_and(|it| it.needs.max(it.applied) > commit);
+        if is_ahead && cx.view().extension.is_merging(id.partition) {
+            let _ = cx.store.end_copy(id, false); // If this fails, the next fetch tries again.
+        }
         // It holds the step, so only a snapshot that makes room would help. A later tick applies the step.
         if !has_room && (source == cx.me() || journal.disk_refusal == Some(lsm::Error::Overloaded)) {
             return;

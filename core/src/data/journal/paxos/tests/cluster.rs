@@ -69,6 +69,8 @@ pub struct Cluster {
     pub in_flight: Vec<Sent>,
     /// The `next` owners of the following changes are learners.
     pub is_learning: bool,
+    /// From the next change of owners on, the partition is merged from all members.
+    pub is_merging: bool,
     /// The limits of the nodes that start from now on.
     pub catch_up: CatchUpLimits,
     view: View,
@@ -95,6 +97,7 @@ impl Cluster {
             nodes: Vec::new(),
             in_flight: Vec::new(),
             is_learning: false,
+            is_merging: false,
             catch_up: CatchUpLimits::of_shard(1),
             view,
             now,
@@ -111,6 +114,7 @@ impl Cluster {
         let extension = Arc::new(Extension {
             protocol: Protocols::ALL.newest,
             is_learning: self.is_learning,
+            merging: self.is_merging.then_some(JOURNAL.partition).into_iter().collect(),
             ..Extension::default()
         });
         Arc::new(ClusterView {

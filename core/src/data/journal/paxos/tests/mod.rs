@@ -345,6 +345,32 @@ fn a_full_heir_takes_over_the_steps_that_its_source_holds_behind_a_gap() {
 }
 
 #[test]
+fn a_merge_gives_up_a_snapshot_that_needs_a_step_which_only_a_lost_owner_had_applied() {
+    let mut cluster = Cluster::new(3, 3);
+    for word in ["a", "b"] {
+        cluster.write(1, word);
+        cluster.connect(&[1, 2]);
+    }
+    cluster.lose_messages();
+    let source = cluster.node(2).cx.store.journal(JOURNAL);
+    let (first, summary) = (source.applied(), source.state.summary.clone());
+    let last = StepId { index: first.index + 1, ..first };
+    let page = JournalPage::Records { first, summary, last, records: Vec::new(), next: None };
+    cluster.act(0, |node| {
+        node.cx.store.copy_records(JOURNAL, page, JournalHistory::default(), Purpose::Adding).unwrap()
+    });
+
+    cluster.is_merging = true;
+    cluster.change_owners(&[0, 2], &[], &[0, 2]);
+    for _ in 0..3 {
+        cluster.inherit(0, &[2]);
+        cluster.connect(&[0, 2]);
+    }
+    assert_eq!(cluster.inherit(0, &[2]), Inherited::All);
+    assert_eq!(cluster.node(0).cx.store.journal(JOURNAL).applied(), first);
+}
+
+#[test]
 fn a_read_that_began_among_three_owners_does_not_take_two_of_five_for_a_majority() {
     let mut cluster = Cluster::new(5, 3);
     cluster.change_owners(&[0, 1, 2, 3, 4], &[], &[1, 2, 3, 4]);
