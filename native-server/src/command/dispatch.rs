@@ -30,7 +30,9 @@ pub fn plan(
     let planned = match spec {
         None if route::is_http(args.get(0)) => Ok(Plan::HangUp),
         _ if session.is_sentinel() => sentinel::plan(spec, args, session, node, out),
-        _ if session.multi.is_open() && !spec.is_some_and(|spec| spec.verb.is_never_queued()) => {
+        _ if session.multi.is_open()
+            && !spec.is_some_and(|spec| spec.verb.is_never_queued() && spec.takes(args.len())) =>
+        {
             transaction::queue(spec, args, session, node, now_ms, out)
         }
         _ => route::admit(spec, args, session, node).and_then(|spec| match spec.verb {

@@ -382,3 +382,15 @@ fn a_transaction_with_a_command_that_is_too_large_to_read_is_discarded() {
     assert!(answers[3].error().starts_with("EXECABORT"), "{:?}", answers[3]);
     assert_eq!(answers[4], Reply::Null);
 }
+
+#[test]
+fn a_wrong_number_of_arguments_aborts_the_transaction_also_for_commands_that_are_never_queued() {
+    let cluster = Cluster::start(1, &["--mode", "redis"]);
+    let mut client = cluster[0].client();
+    for wrong in ["WATCH", "MULTI x", "DISCARD x"] {
+        let answers = pipeline(&mut client, &["MULTI", wrong, "SET a 1", "EXEC", "GET a"]);
+        assert!(answers[1].error().contains("wrong number of arguments"), "{:?}", answers[1]);
+        assert!(answers[3].error().starts_with("EXECABORT"), "{wrong}: {:?}", answers[3]);
+        assert_eq!(answers[4], Reply::Null);
+    }
+}
