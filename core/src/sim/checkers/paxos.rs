@@ -96,6 +96,10 @@ impl PaxosChecker {
     ) -> Option<Verdict> {
         let journal = self.journals.entry((partition, message.keyspace)).or_default();
         let voters = || Electorate::of(view, partition, message.since);
+        // A member whose data is void may erase its votes between any two of its messages.
+        if view.topology.member(view.me).is_some_and(|own| own.refilling && own.has_void_data()) {
+            journal.acceptors.retain(|(member, _), _| *member != view.me);
+        }
         Some(match &message.message {
             Message::Prepare { .. } | Message::Accept { .. }
                 if view.extension.is_merging(partition) && voters().is_some() =>
