@@ -46,7 +46,7 @@ impl Stale {
         Hlc::from_millis(wall.as_millis()).max(shown).max(own)
     }
 
-    pub fn first_stamp(&self, cx: &mut Context) -> Stamp {
+    fn stamp(&self, cx: &mut Context) -> Stamp {
         let floor = self.floor(cx);
         if self.is_gone {
             return stamp_above(cx, floor);
@@ -109,6 +109,15 @@ impl HangUps {
     pub fn staleness(&self, cx: &Context, client: &Client) -> Option<Stale> {
         let is_gone = || client.presence == Presence::Gone || self.is_gone(cx, client.id);
         client.since.map(|since| Stale { since, is_gone: is_gone() })
+    }
+}
+
+/// Returns the first stamp of a write that begins now.
+#[inline]
+pub fn first_stamp(cx: &mut Context, stale: Option<Stale>) -> Stamp {
+    match stale {
+        Some(stale) => stale.stamp(cx),
+        None => cx.stamp(),
     }
 }
 

@@ -2,7 +2,7 @@
 //! whether its expiry is changed.
 
 use super::Available;
-use super::abandoned::{Stale, stamp_until};
+use super::abandoned::{Stale, first_stamp, stamp_until};
 use super::dot::expiry_mark;
 use super::get::{GetOp, ReadFor};
 use super::put::{OVERTAKEN, PutSpec, check_reach};
@@ -61,10 +61,7 @@ impl Available {
         if let Err(refusal) = check_reach(cx, op.partition, cx.keyspace(op.keyspace).w.max(1)) {
             return cx.refuse(op.request, refusal);
         }
-        let stamp = match stale {
-            Some(stale) => stale.first_stamp(cx),
-            None => cx.stamp(),
-        };
+        let stamp = first_stamp(cx, stale);
         cell.set_expiry(old.dot, expiry_mark(cx, stamp, expiry, Some(&old)));
         let spec = PutSpec::of_cell(cx, op.cell_key.clone(), Before { stamp, was_there }, op.deadline);
         self.write_cell(cx, op.request, spec, cell.to_bytes());

@@ -7,7 +7,7 @@
 //! acknowledged, so that no acknowledged `SET` is undone by one that was acknowledged before it began. If its client
 //! may have given up, it loses instead (`abandoned.rs`).
 
-use super::abandoned::{WAITED_TOO_LONG, WaitingPut, should_read_first, stamp_until};
+use super::abandoned::{WAITED_TOO_LONG, WaitingPut, first_stamp, should_read_first, stamp_until};
 use super::direct::decides_alone;
 use super::dot::{Dotted, Target, dot};
 use super::forward::has_other_coordinator;
@@ -186,10 +186,7 @@ impl Available {
             partition,
             keyspace,
             cell_key,
-            stamp: match stale {
-                Some(stale) => stale.first_stamp(cx),
-                None => cx.stamp(),
-            },
+            stamp: first_stamp(cx, stale),
             value,
             context: context.map(|context| context.seen),
             expiry,
