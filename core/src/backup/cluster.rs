@@ -1,4 +1,4 @@
-//! What the surveys of all members add up to: the newest topology, who has hints, and who cannot be read.
+//! Combines the surveys of all members into the newest topology, the members with hints, and the unreadable ones.
 
 use super::io::Question;
 use super::protocol::{Answer, Query, Survey};

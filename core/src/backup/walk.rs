@@ -134,7 +134,7 @@ impl Walk {
         })
     }
 
-    /// A read has failed. Returns whether to survey the cluster and try again; if not, the walk has asked anew.
+    /// Handles a failed read. Returns true to survey the cluster and retry, and false if it has restarted the journal.
     pub fn on_failure(&mut self, now: Micros, why: String, out: &mut Outputs) -> Result<bool, Stop> {
         self.is_rereading = false;
         if now.since(*self.failing_since.get_or_insert(now)) <= PATIENCE {
@@ -147,7 +147,7 @@ impl Walk {
         }
     }
 
-    /// Checks rule 1 for the pages that were just read, and notes who was missing.
+    /// Checks rule 1 for the pages that were just read, and adds the missing members to the summary.
     fn check_missing(&mut self) -> Result<(), Stop> {
         let (cluster, partition) = (&self.cluster, self.partition);
         let is_enough = cluster.check_enough(&self.keyspaces, partition).map_err(Stop::Retry)?;

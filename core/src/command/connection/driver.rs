@@ -94,7 +94,7 @@ pub trait Driver: Limits {
     /// Runs a task until it is finished, and then hands it to [`super::Connection::end_task`].
     fn run(&mut self, sequence: u32, task: RunningTask);
 
-    /// Tells all shards that nobody waits for the requests in this range of sequences.
+    /// Tells all shards that the client of the requests in this range of sequences has hung up.
     fn hang_up(&mut self, first: u32, last: u32);
 
     /// Calls [`RunningTask::hang_up`] on the connection's task.

@@ -83,7 +83,7 @@ pub struct Connection<L, B> {
     deferred: Option<Deferred>,
     /// The first command runs as a task.
     has_task: bool,
-    /// Nobody will read the answers.
+    /// The socket has failed or is being closed, so answers cannot be sent.
     is_unheard: bool,
     /// The room that is reserved for the answers of the batches in flight.
     batch_bytes: usize,
@@ -601,7 +601,7 @@ impl<L: Label, B: Buffer> Connection<L, B> {
         has_input || self.has_unstarted()
     }
 
-    /// Nobody will read the answers. Those in flight are not encoded, and later reads of single keys are skipped.
+    /// Discards the answers of the commands in flight, and skips later reads of single keys.
     pub fn discard_answers(&mut self) {
         self.is_unheard = true;
         self.answers.silence_all();

@@ -41,8 +41,8 @@ impl Pause {
         (gap > PAUSE_MIN).then(|| Pause::ending(before.wall, now))
     }
 
-    /// Marks a request that was made before the pause, and that no shard has seen yet. Its timeout begins
-    /// anew, like that of a request that is read after the pause.
+    /// Marks a request that was made before the pause, and that no shard has seen yet. Its timeout restarts,
+    /// so it gets as much time as a request that is read after the pause.
     pub fn mark(&self, request: &mut Request, now: Now, presence: Presence) {
         request.since.get_or_insert(Since::pause(self.since));
         request.presence = presence;

@@ -50,7 +50,7 @@ impl RunningTask {
     }
 
     /// The client has hung up. A blocking command ends, and has to be pulled. For any other task this returns
-    /// true: it goes on, and the shards have to be told that nobody waits for its requests.
+    /// true: it goes on, and the shards have to be told of the hang-up.
     pub fn hang_up(&mut self, since: Since) -> bool {
         if let Some(blocking) = self.task.blocking() {
             blocking.interrupt(Interruption::Close);

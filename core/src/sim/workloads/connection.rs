@@ -68,7 +68,7 @@ pub struct Client {
     pub outbox: Vec<(Waiter, Request)>,
     /// It has closed its side of the connection.
     pub is_closed: bool,
-    /// Its node has to be told that nobody waits for its requests.
+    /// Its node has to be told that it has hung up.
     pub owes_hang_up: bool,
     /// Its answers often find no room.
     pub lacks_room: bool,
