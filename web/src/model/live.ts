@@ -581,15 +581,19 @@ function inOrder(model: RequestModel): RequestModel {
     if (leg.node !== model.coordinator) return legInOrder({ ...leg, askedUs: shifted(leg.askedUs), answeredUs });
     const reachedUs = leg.reachedUs === null ? null : shifted(leg.reachedUs);
     const syncedUs = leg.syncedUs === null ? null : shifted(leg.syncedUs);
-    return { ...leg, askedUs: shifted(leg.askedUs), reachedUs, syncedUs, answeredUs };
+    return legInOrder({ ...leg, askedUs: shifted(leg.askedUs), reachedUs, syncedUs, answeredUs });
   });
   const votes = model.votes.map((vote) => ({ ...vote, atUs: shifted(vote.atUs) }));
   const shiftedBallot = ballot === null || ballot.askedUs === null ? ballot : { ...ballot, askedUs: shifted(ballot.askedUs) };
   return { ...model, legs, votes, ballot: shiftedBallot, decidedUs: model.decidedUs === null ? null : shifted(model.decidedUs) };
 }
 
-function legInOrder(leg: Leg): Leg {
-  const { askedUs, reachedUs, syncedUs, answeredUs } = leg;
+/** Even the times of one member may be out of order: its threads read the clock and publish their events independently. */
+function legInOrder(told: Leg): Leg {
+  const { askedUs, reachedUs } = told;
+  const syncedUs = told.syncedUs === null ? null : Math.max(told.syncedUs, reachedUs ?? 0);
+  const answeredUs = told.answeredUs === null ? null : Math.max(told.answeredUs, askedUs);
+  const leg = { ...told, answeredUs };
   const beganUs = reachedUs ?? syncedUs;
   if (beganUs === null) {
     // Who answered was reached, though nobody heard when: half of the way is the best guess.

@@ -428,6 +428,25 @@ describe("a live scene", () => {
       }
     });
 
+    it("keeps that order when a member's clock is guessed better, and it tells of an answer after a later event", () => {
+      const model = attached();
+      model.tick(50_000);
+      model.on({ kind: "batch", address: A, words: asks(1_500_000).array, atMs: 50_600 });
+      // This batch has waited less than any before. A shard's events come first, and then those of the links.
+      const words = new Words().record("logSynced", 1, 1_640_000, 1, 0).received(17, 2, 1, MESSAGE.writeAnswer, 1_501_000, 70);
+      model.on({ kind: "batch", address: A, words: words.array, atMs: 50_600 });
+      expect(legsOf(model)[0]).toEqual([500_000, 500_000, null, 500_000]);
+    });
+
+    it("keeps that order when a thread of a member tells of a sync with a time before the arrival", () => {
+      const model = attached();
+      model.tick(50_000);
+      model.on({ kind: "batch", address: A, words: asks(1_500_000).array, atMs: 50_600 });
+      const words = new Words().received(7, 1, 2, MESSAGE.write, 1_500_500, 70).record("logSynced", 2, 1_500_200, 1, 0);
+      model.on({ kind: "batch", address: B, words: words.sent(17, 2, 1, MESSAGE.writeAnswer, 1_500_200, 70).array, atMs: 50_600 });
+      expect(legsOf(model)[0]).toEqual([500_000, 500_500, 500_500, null]);
+    });
+
     it("loses nothing that arrived, whoever is heard first", () => {
       const model = attached();
       model.on({ kind: "batch", address: B, words: writes(2, 7, 1_500_100).array, atMs: 50_600 });
