@@ -282,9 +282,8 @@ impl Lanes {
     /// Returns whether [`Lanes::take_due`] has a batch.
     #[inline(always)]
     pub fn is_due(&self, window: usize) -> bool {
-        let is_free =
-            |next: &Entry| self.may_open(next.task().is_some(), window) && !self.busy.contains(&next.lane);
-        self.waiting.front().is_some_and(is_free)
+        let Some(next) = self.waiting.front() else { return false };
+        self.may_open(next.task().is_some(), window) && !self.busy.contains(&next.lane)
     }
 
     #[inline]

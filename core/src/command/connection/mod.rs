@@ -328,7 +328,7 @@ impl<L: Label, B: Buffer> Connection<L, B> {
     }
 
     /// Whether [`Connection::start_queued`] has work.
-    #[inline]
+    #[inline(always)] // Runs several times for each command, and mostly finds nothing that waits.
     pub fn is_queued_due(&self) -> bool {
         let first = self.answers.first_sequence();
         // The first queued request does not wait for a later read, which may itself wait for room.
@@ -338,7 +338,7 @@ impl<L: Label, B: Buffer> Connection<L, B> {
     }
 
     /// The requests from before a `SELECT` come first.
-    #[inline(always)] // Runs several times for each command, and mostly finds nothing that waits.
+    #[inline(always)]
     fn is_batch_due(&self) -> bool {
         self.lanes.is_due(self.answers.window()) && self.keys.is_idle()
     }

@@ -179,7 +179,7 @@ impl Connection {
     }
 
     /// Whether it is the turn of a command that waits, and its client takes the answers.
-    #[inline]
+    #[inline(always)] // Runs several times for each command.
     pub fn may_start_queued(&self) -> bool {
         self.commands.is_queued_due() && !self.is_broken() && (self.backlog() == 0 || self.has_margin())
     }
