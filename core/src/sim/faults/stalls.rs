@@ -17,6 +17,13 @@ const PAUSE_COUNT: usize = 4;
 const PATIENCE_MS: u32 = 1_500;
 /// The time between the pauses of different nodes, in which all learn that the first one is back.
 const RECOVERY: Micros = Micros::from_millis(2_500);
+/// The patience covers the backlog of a pause of this length. Pauses without a recovery between them are a
+/// *series*, and their backlogs add up.
+const BACKLOG_COVERED: Micros = Micros::from_secs(10);
+/// The syncs that it takes to work off the backlog of each further second.
+const SYNCS_PER_SECOND: u32 = 3;
+/// A longer series gets no further pause, because a request waits for at most 30 s.
+const SERIES_MAX: Micros = Micros::from_secs(15);
 
 pub(crate) fn options(seed: u64) -> Options {
     let mut random = Random::named(seed, "stalls options");
@@ -49,13 +56,12 @@ pub(crate) fn script(options: &Options) -> Script {
     let (formed, nodes) = form(options, &script, |_| key_of(0, ""));
     // With slower syncs most pauses meet a step that is under way.
     let sync_ms = [0, 10, 30][random.below(3) as usize];
-    let patience_ms = PATIENCE_MS + 12 * sync_ms;
     nodes.iter().for_each(|node| script.push(formed, Action::Strain(Strain::Sync(*node, sync_ms))));
     script.push(formed, Action::Load(options.load));
     script.push(formed, Action::Strain(Strain::Patient));
-    script.push(formed, Action::Strain(Strain::Progress(patience_ms)));
 
     let (mut at, mut last) = (formed + Micros::from_millis(700), &nodes[..0]);
+    let (mut series, mut longest_series) = (Micros(0), Micros(0));
     for _ in 0..PAUSE_COUNT {
         // The first owner leads, and the last node owns nothing in a larger cluster. All may share a machine.
         let paused = match random.below(8) {
@@ -64,12 +70,18 @@ pub(crate) fn script(options: &Options) -> Script {
             6 => &nodes[nodes.len() / 2..][..1],
             _ => &nodes[..],
         };
-        let gap = if last.is_empty() || last == paused { Micros(0) } else { RECOVERY };
-        at = at + gap + Micros(random.between(50_000, 500_000));
-        at = pause(&mut script, &mut random, paused, at);
-        last = paused;
+        if !last.is_empty() && (last != paused || series > SERIES_MAX) {
+            (at, series) = (at + RECOVERY, Micros(0));
+        }
+        let start = at + Micros(random.between(50_000, 500_000));
+        at = pause(&mut script, &mut random, paused, start);
+        series = series + at.since(start);
+        (last, longest_series) = (paused, longest_series.max(series));
     }
 
+    let further_secs = (longest_series.since(BACKLOG_COVERED).as_millis() / 1_000) as u32;
+    let patience_ms = PATIENCE_MS + (12 + SYNCS_PER_SECOND * further_secs) * sync_ms;
+    script.push(formed, Action::Strain(Strain::Progress(patience_ms)));
     let heal = at + Micros::from_millis(u64::from(patience_ms) + 300);
     script.push(heal, Action::Heal);
     script.push(heal, Action::Load(0));
@@ -98,6 +110,16 @@ fn pause(script: &mut Script, random: &mut Random, nodes: &[NodeIndex], at: Micr
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The first seed pauses a node twice for 10 s. The second one draws three such pauses for one node.
+    #[test]
+    fn the_backlog_of_a_series_of_pauses_is_answered() {
+        for seed in [782238660007, 71273] {
+            let options = options(seed);
+            let script = crate::sim::default_script(&options);
+            assert_eq!(crate::sim::run(options, script).violations, [], "seed {seed}");
+        }
+    }
 
     /// The leader acknowledges the heartbeats of its first pause seconds late. That is no queue on its link, for
     /// which the others would wait longer at its second pause.
