@@ -95,7 +95,12 @@ fn outgrow_one_disk() -> (Cluster, u64) {
 #[test]
 fn an_owner_whose_disk_has_filled_up_returns_after_a_flush() {
     let (mut cluster, _) = outgrow_one_disk();
-    assert!(!done(&["status", "--admin", &cluster[0].url()]).contains("is receiving data"));
+    // The problem goes away for a while whenever n3 finds room for some more steps.
+    let (shown, _) = until(PATIENCE, "`kvorum status` lists the problem", || {
+        let shown = done(&["status", "--admin", &cluster[0].url()]);
+        if shown.contains("no-room-to-catch-up") { Ok(shown) } else { Err(shown) }
+    });
+    assert!(!shown.contains("is receiving data"), "{shown}");
     play(&mut cluster[0].client(), "FLUSHALL\nSET a 1");
     until_true(PATIENCE, "n3 has the one key", || cluster[2].metric("kvorum_database_keys") == 1.0);
     cluster[2].wait_ready();
