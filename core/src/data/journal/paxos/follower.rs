@@ -7,7 +7,7 @@
 //! the accepted steps may be the only other copy of a committed step. Moves and refills go the same way.
 
 use super::fetches::{FETCH_COUNT_MAX, Fetch, Fetched, Fetches};
-use super::owners::is_sole_owner;
+use super::owners::{is_sole_owner, is_undecidable};
 use super::reply_to::ReplyTo;
 use super::shortage::{self, Shortage};
 use crate::base::{Bug, Epoch, MemberId, Micros};
@@ -195,9 +195,9 @@ impl Follower {
             }
             return;
         };
-        // The source of the earlier pages is lost, and no leader decides its last steps again during a merge.
+        // The source of the earlier pages is lost, and no leader can decide its last steps again.
         let is_ahead = state.side.as_ref().is_some_and(|it| it.needs.max(it.applied) > commit);
-        if is_ahead && cx.view().extension.is_merging(id.partition) {
+        if is_ahead && is_undecidable(cx, id.partition) {
             let _ = cx.store.end_copy(id, false); // If this fails, the next fetch tries again.
         }
         // It holds the step, so only a snapshot that makes room would help. A later tick applies the step.

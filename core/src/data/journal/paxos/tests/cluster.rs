@@ -157,6 +157,11 @@ impl Cluster {
         told.iter().for_each(|at| self.tell_owners(*at));
     }
 
+    /// From the next change of owners on, a member counts as having lost its data.
+    pub fn mark_refilling(&mut self, at: u16) {
+        Arc::make_mut(&mut self.view.topology).members[usize::from(at)].refilling = true;
+    }
+
     /// Lets a node learn of the present owners.
     pub fn tell_owners(&mut self, at: u16) {
         let view = self.view_of(at);

@@ -344,8 +344,9 @@ fn a_full_heir_takes_over_the_steps_that_its_source_holds_behind_a_gap() {
     assert_eq!(cluster.node(3).cx.store.journal(JOURNAL).accepted.len(), 3);
 }
 
-#[test]
-fn a_merge_gives_up_a_snapshot_that_needs_a_step_which_only_a_lost_owner_had_applied() {
+/// Node 0 has begun a snapshot that needs a step which only node 1 has applied. Also returns the last step of
+/// node 2.
+fn snapshot_ahead_of_node_2() -> (Cluster, StepId) {
     let mut cluster = Cluster::new(3, 3);
     for word in ["a", "b"] {
         cluster.write(1, word);
@@ -359,7 +360,25 @@ fn a_merge_gives_up_a_snapshot_that_needs_a_step_which_only_a_lost_owner_had_app
     cluster.act(0, |node| {
         node.cx.store.copy_records(JOURNAL, page, JournalHistory::default(), Purpose::Adding).unwrap()
     });
+    (cluster, first)
+}
 
+#[test]
+fn a_learner_gives_up_a_snapshot_that_needs_a_step_which_the_remaining_owner_cannot_decide() {
+    let (mut cluster, first) = snapshot_ahead_of_node_2();
+    cluster.is_learning = true;
+    cluster.mark_refilling(1);
+    cluster.change_owners(&[1, 2], &[0, 2], &[0, 2]);
+    let packet =
+        cluster.node(2).cx.transport.packet(JOURNAL, 1, Message::Commit { id: first, truncate_to: 0 });
+    cluster.deliver(Sent { from: 2, to: 0, packet });
+    cluster.connect(&[0, 2]);
+    assert_eq!(cluster.node(0).cx.store.journal(JOURNAL).applied(), first);
+}
+
+#[test]
+fn a_merge_gives_up_a_snapshot_that_needs_a_step_which_only_a_lost_owner_had_applied() {
+    let (mut cluster, first) = snapshot_ahead_of_node_2();
     cluster.is_merging = true;
     cluster.change_owners(&[0, 2], &[], &[0, 2]);
     for _ in 0..3 {
