@@ -169,6 +169,8 @@ fn a_client_that_pipelines_and_closes_has_its_commands_run_in_their_order() {
         cluster.wait_whole();
         let (node, mut client) = (&cluster[0], cluster[0].client());
         assert_eq!(client.ask_inline("SET flushed 1"), "+OK");
+        // A hang-up is dated up to 3 ms too early, and a write of that time would count as newer than the flush.
+        std::thread::sleep(Duration::from_millis(10));
         let counting: String = (1..=200).map(|count| format!("GET a\r\nSET a {count}\r\n")).collect();
         let mut gone = node.client();
         assert_eq!(gone.ask_inline("PING"), "+PONG");
