@@ -4,7 +4,8 @@ use bytes::Bytes;
 use kvorum_core::base::{Micros, Random};
 use kvorum_core::ring::Mode;
 use kvorum_core::sim::{
-    Action, CallEnd, ConnectionNumber, NodeIndex, Options, Profile, Script, Strain, World, calm_script, run,
+    Action, CallEnd, ConnectionNumber, Level, NodeIndex, Options, Profile, Script, Strain, World,
+    calm_script, run,
 };
 
 fn is_single_burst(script: &Script) -> bool {
@@ -137,6 +138,25 @@ fn an_empty_partition_of_a_removed_owner_does_not_wait_for_the_copy_of_another()
     scene.wait(10_000);
     let answer = scene.ask(alive, &[b"set", small.as_bytes(), b"v"]);
     assert_eq!(answer, "+OK\r\n", "an empty partition has waited for the copy of another");
+}
+
+/// Three of five disks are full, so some writes are only on n0, and on n4 as a hint. Then n4 loses its disk and is
+/// refilled, while two other owners still have no room for those writes. Last, backups are made without n0.
+#[test]
+fn a_backup_without_an_owner_has_the_writes_whose_hints_were_lost() {
+    let mut options = Options::calm(1, 5);
+    options.faults.full_disks = Level::High;
+    let mut lines: Vec<String> = (1..=3).map(|node| format!("at 3.5s disk n{node} full")).collect();
+    lines.extend((0..40).map(|number| format!("at 5.5s put n0 key{number} v")));
+    let faults = "at 6.6s wipe n4\nat 6.6s disk n1 ok\nat 6.7s start n4\nat 11s stop n0 kill";
+    let backups = "at 11s load 1\nat 15s heal\nat 16s load 0";
+    let script =
+        format!("at 0s backups\n{}\n{}\n{faults}\n{backups}", calm_script(&options), lines.join("\n"));
+    let violations = run(options, Script::parse(&script).expect("it is a script")).violations;
+    let lost =
+        violations.iter().find(|it| it.text.starts_with("in the backup") && it.text.contains("is lost"));
+    assert_eq!(lost, None, "a backup lacks a write whose hint was lost");
+    assert_eq!(violations, []);
 }
 
 /// Two owners miss many steps, one after the other, and then have no room for them. With room, the pops take under a second.
