@@ -1,4 +1,5 @@
-//! Simulated scenes that are or were on the list of known faults, which takes only integration tests.
+//! Simulated scenes that are or were on the list of known faults, which takes only integration tests, and those that
+//! need the core's real constants: its unit tests have smaller ones.
 
 use bytes::Bytes;
 use kvorum_core::base::{Micros, Random};
@@ -50,6 +51,16 @@ fn a_node_that_catches_up_on_a_slow_link_holds_up_no_request() {
         run_count += 1;
     }
     assert_eq!(run_count, 40, "too few seeds have the scene");
+}
+
+/// The first seed pauses a node twice for 10 s. The second one draws three such pauses for one node.
+#[test]
+fn the_backlog_of_a_series_of_pauses_is_answered() {
+    let stalls = Profile::named("stalls").expect("a profile keeps its name");
+    for seed in [782238660007, 71273] {
+        let (options, script) = stalls.draw(seed);
+        assert_eq!(run(options, script).violations, [], "seed {seed}");
+    }
 }
 
 /// A calm cluster with a strong keyspace, and a user who acts in it. All times are virtual.

@@ -111,16 +111,6 @@ fn pause(script: &mut Script, random: &mut Random, nodes: &[NodeIndex], at: Micr
 mod tests {
     use super::*;
 
-    /// The first seed pauses a node twice for 10 s. The second one draws three such pauses for one node.
-    #[test]
-    fn the_backlog_of_a_series_of_pauses_is_answered() {
-        for seed in [782238660007, 71273] {
-            let options = options(seed);
-            let script = crate::sim::default_script(&options);
-            assert_eq!(crate::sim::run(options, script).violations, [], "seed {seed}");
-        }
-    }
-
     /// The leader acknowledges the heartbeats of its first pause seconds late. That is no queue on its link, for
     /// which the others would wait longer at its second pause.
     #[test]
