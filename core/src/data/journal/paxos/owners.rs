@@ -86,8 +86,7 @@ pub fn check_majority(cx: &Context, partition: PartitionId) -> Result<(), Refusa
 /// Whether no step can be decided until followers have caught up: the partition is being merged, or too few
 /// of its owners still have their data.
 pub fn is_undecidable(cx: &Context, partition: PartitionId) -> bool {
-    let (voter_count, needed) = electorate(cx, partition).within_reach(|_| true);
-    voter_count < needed || cx.view().extension.is_merging(partition)
+    !electorate(cx, partition).is_decided(|_| true) || cx.view().extension.is_merging(partition)
 }
 
 /// Whether the cluster has given this node up, so that its data is about to be deleted.
