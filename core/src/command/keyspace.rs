@@ -7,9 +7,9 @@ use super::args::Args;
 use super::error::{CommandError, err, integer, is, no_member, syntax};
 use super::mode_advice::NO_DATABASE;
 use super::route::Route;
-use super::task::{Fallback, Flush, OneStep, RandomWalk, ScanWalk, Task, TaskKind, Walk};
-use crate::base::KeyspaceId;
-use crate::ring::{ClusterView, SLOT_COUNT};
+use super::task::{Fallback, Flush, OneStep, RandomWalk, ScanWalk, SlotKeys, Task, TaskKind, Walk};
+use crate::base::{KeyspaceId, Slot};
+use crate::ring::{ClusterView, SLOT_COUNT, partition_of};
 use crate::value::{Call, Definition, Kind, place_of};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -30,8 +30,8 @@ pub enum AllKeys {
     FlushDb,
     /// `FLUSHALL`.
     FlushAll,
-    /// `CLUSTER COUNTKEYSINSLOT`.
-    CountInSlot,
+    /// `CLUSTER COUNTKEYSINSLOT` and `GETKEYSINSLOT`.
+    InSlot,
 }
 
 /// The keyspace that `SELECT` names.
@@ -75,7 +75,7 @@ pub fn route_all_keys(
         AllKeys::DbSize => {
             let (next, end) = (partitions.start.into(), partitions.end.into());
             let call = is_single.then(|| Call::of(".dbsize", &[]));
-            (TaskKind::Count { next, end, divisor: 1, sum: 0 }, call)
+            (TaskKind::Count { next, end, sum: 0 }, call)
         }
         AllKeys::Keys => {
             let (walk, pattern) = (Walk::new(partitions), Bytes::copy_from_slice(args.get(1)));
@@ -86,7 +86,7 @@ pub fn route_all_keys(
             let call = is_single.then(|| Call::of(".randomkey", &[&dice.to_le_bytes()]));
             (TaskKind::Random(RandomWalk::new(partitions, dice)), call)
         }
-        AllKeys::CountInSlot => (count_in_slot(args, view.topology.partition_count())?, None),
+        AllKeys::InSlot => (in_slot(args, view, keyspace)?, None),
         AllKeys::FlushDb => return flush(args, view, Some(keyspace)).map(Route::Run),
         AllKeys::FlushAll => return flush(args, view, None).map(Route::Run),
     };
@@ -155,12 +155,18 @@ fn scan(args: Args<'_>, view: &ClusterView, keyspace: KeyspaceId) -> Result<Task
     Ok(TaskKind::Scan { walk, pattern, kind, found: Vec::new() })
 }
 
-fn count_in_slot(args: Args<'_>, partition_count: u16) -> Result<TaskKind, CommandError> {
-    let slot = integer(args.get(2))?;
-    if !(0..i64::from(SLOT_COUNT)).contains(&slot) {
-        return Err(err("Invalid slot"));
-    }
-    let slots = SLOT_COUNT / partition_count;
-    let next = slot as u32 / u32::from(slots);
-    Ok(TaskKind::Count { next, end: next + 1, divisor: u64::from(slots), sum: 0 })
+/// Counts the keys of a slot, or lists as many as a further argument says.
+fn in_slot(args: Args<'_>, view: &ClusterView, keyspace: KeyspaceId) -> Result<TaskKind, CommandError> {
+    let invalid = || err(if args.len() > 3 { "Invalid slot or number of keys" } else { "Invalid slot" });
+    let slot = u16::try_from(integer(args.get(2))?).ok().filter(|slot| *slot < SLOT_COUNT);
+    let slot = Slot(slot.ok_or_else(invalid)?);
+    let wanted = match args.from(3).iter().next().map(integer).transpose()? {
+        Some(..0) => return Err(invalid()),
+        count => count.map(|count| usize::try_from(count).unwrap_or(usize::MAX)),
+    };
+    let partition = match view.extension.is_single(keyspace) {
+        true => view.partition_of(keyspace, b""),
+        false => partition_of(slot, view.topology.partition_count()),
+    };
+    Ok(TaskKind::SlotKeys(SlotKeys::new(Walk::new(partition.0..partition.0 + 1), slot, wanted)))
 }

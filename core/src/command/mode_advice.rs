@@ -15,7 +15,8 @@ pub const NEEDS_STRONG: (CommandError, &str) = advised!(
     "NOAPSAFE",
     "this keyspace is available, not strong: a read-modify-write command would lose updates here; use database 1 (SELECT 1, or \
      /1 at the end of the URL), which is strong, or KV.GET … WITHCONTEXT and KV.PUT … CONTEXT, which keep concurrent writes",
-    "; in a cluster created with --mode redis all databases are strong"
+    "; in a cluster created with --mode redis all databases are strong, and a client of Redis Cluster needs one created with \
+     --mode strong"
 );
 
 pub const CROSS_SLOT: (CommandError, &str) = advised!(

@@ -7,6 +7,7 @@ mod flush;
 mod key_by_key;
 mod order;
 mod rename;
+mod slot_keys;
 mod step;
 mod walk;
 
@@ -15,6 +16,7 @@ pub use blocking::{Blocking, Interruption};
 pub use flush::Flush;
 pub use key_by_key::KeyByKey;
 pub use rename::Rename;
+pub use slot_keys::SlotKeys;
 pub use step::{LocalJob, LocalScript, Next, OneStep, Part, Shape};
 pub use walk::{RandomWalk, ScanWalk, Walk};
 
@@ -124,14 +126,14 @@ pub enum TaskKind {
     },
     /// `RANDOMKEY`.
     Random(RandomWalk),
-    /// `DBSIZE`, `CLUSTER COUNTKEYSINSLOT`.
+    /// `CLUSTER COUNTKEYSINSLOT` and `GETKEYSINSLOT`.
+    SlotKeys(SlotKeys),
+    /// `DBSIZE`.
     Count {
         /// Partitions still to be asked.
         next: u32,
         /// The last one, exclusive.
         end: u32,
-        /// Slots of a partition if one slot is asked for, else 1: owners count keys by partition only.
-        divisor: u64,
         /// Keys of the partitions that have answered.
         sum: u64,
     },
@@ -326,6 +328,9 @@ impl Task {
             TaskKind::Batch(batch) => batch.kept_bytes(number, reply, moment),
             TaskKind::Scan { pattern, .. } => listed(pattern.as_ref()),
             TaskKind::Keys { pattern, .. } => listed(Some(pattern)),
+            TaskKind::SlotKeys(keys) if let Reply::Page(page) = reply => {
+                keys.listed_in(page).map(|key| key.len() + LISTED_KEY_BYTES).sum()
+            }
             _ if self.keeps_values() => Answer::Value.bytes(reply, moment),
             _ => 0,
         }
@@ -398,6 +403,7 @@ impl Task {
             TaskKind::Scan { walk, .. } => walk.pull().filter(|_| self.outstanding == 0).map(|op| (0, op)),
             TaskKind::Keys { walk, .. } => walk.pull(),
             TaskKind::Random(walk) => walk.pull(),
+            TaskKind::SlotKeys(keys) => keys.pull(),
             TaskKind::Count { next, end, .. } => (*next < *end).then(|| {
                 *next += 1;
                 (0, Op::Count { partition: PartitionId((*next - 1) as u16) })
@@ -496,6 +502,14 @@ impl Task {
                     walk.on_page(number, page);
                 }
             }
+            TaskKind::SlotKeys(keys) => {
+                let Reply::Page(page) = reply else { return };
+                self.listed_bytes += keys.listed_in(&page).map(|key| key.len() + LISTED_KEY_BYTES).sum::<usize>();
+                keys.on_page(number, &page);
+                if self.listed_bytes > KEYS_BYTES_MAX {
+                    self.refuse(Refusal::Invalid("the keys take more than 48 MiB; ask for fewer, or use SCAN"));
+                }
+            }
             TaskKind::Count { sum, .. } => {
                 if let Reply::Count(count) = reply {
                     *sum += count;
@@ -556,7 +570,8 @@ impl Task {
                 out.array(found.len());
                 found.iter().for_each(|key| out.bulk(key));
             }
-            TaskKind::Count { sum, divisor, .. } => out.integer((sum / divisor.max(&1)) as i64),
+            TaskKind::SlotKeys(keys) => keys.encode(out),
+            TaskKind::Count { sum, .. } => out.integer(*sum as i64),
         }
     }
 }

@@ -286,8 +286,8 @@ impl Exec {
             let asking = || commands.iter().filter(|due| due.asks());
             if scope == Scope::Keyspace && asking().count() > 1 && asking().any(|due| due.keys().is_none()) {
                 return Err(abort(
-                    "FLUSHALL and CLUSTER COUNTKEYSINSLOT cannot be part of a step, nor can FLUSHDB and \
-                     RANDOMKEY during an upgrade: send them by themselves",
+                    "FLUSHALL, CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT cannot be part of a step, nor can \
+                     FLUSHDB and RANDOMKEY during an upgrade: send them by themselves",
                 ));
             }
             return batch_of(commands, caller, &|call| route_by_itself(call, caller));

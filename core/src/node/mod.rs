@@ -5,12 +5,14 @@
 
 mod route;
 
+mod coverage;
 mod master;
 mod picture;
 mod problems;
 mod readiness;
 mod remedy;
 
+pub use coverage::Coverage;
 pub use master::{Candidate, choose_master, is_clock_off};
 pub use picture::{
     ClusterPicture, CopyPicture, HintPicture, KeyPicture, KeyspacePicture, NodePicture, NodeSummary, Places,

@@ -671,7 +671,7 @@ impl List {
 }
 
 /// Whether this node cannot count on a member now. Suspicions count: the last node of three finds no second reporter.
-fn is_silent(view: &ClusterView, member: MemberId) -> bool {
+pub(super) fn is_silent(view: &ClusterView, member: MemberId) -> bool {
     let is_put_back = view.put_back.contains(&member);
     let is_unreachable = view.unreachable.contains(&member) && !is_put_back;
     member != view.me && (view.liveness_of(member) != Liveness::Up || is_unreachable)

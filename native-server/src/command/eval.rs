@@ -92,7 +92,7 @@ fn load(
 
 /// Has the other nodes get a script before its `SCRIPT LOAD` is answered.
 fn share(script: &Script, session: &mut Session, node: &dyn NodeFacts) {
-    if node.is_one_server() {
+    if node.view().is_some_and(|view| view.topology.members.len() > 1) {
         Scripts::of_process().share(script);
         session.awaits_members = true;
     }

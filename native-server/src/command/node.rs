@@ -162,7 +162,7 @@ pub trait NodeFacts {
     fn is_standalone(&self) -> bool {
         self.view().map_or(self.settings().starts_standalone, |view| view.extension.settings.standalone)
     }
-    /// Whether it has other members, which are told of its subscribers and scripts.
+    /// Whether it has other members, which are told of its subscribers.
     fn is_one_server(&self) -> bool {
         self.view().is_some_and(|view| is_one_server(view))
     }

@@ -68,6 +68,12 @@ pub fn plan(
     }
 }
 
+/// Whether a `CLUSTER` asks for the keys of a slot, with the right number of arguments.
+fn is_about_slot(spec: &Spec, args: Args<'_>) -> bool {
+    let command = spec.description_for(args.get(1));
+    command.name.ends_with("keysinslot") && command.takes(args.len())
+}
+
 /// A command whose code is in the server.
 fn plan_own(
     spec: &'static Spec,
@@ -112,9 +118,9 @@ fn plan_own(
         | Verb::WaitAof
         | Verb::Ping
         | Verb::Echo => in_core::plan(spec, args, session, node, now_ms, out),
-        Verb::Cluster if is(args.get(1), "countkeysinslot") && args.len() == 3 => {
+        Verb::Cluster if is_about_slot(spec, args) => {
             let view = node.view().map(|view| &**view);
-            route_all_keys(AllKeys::CountInSlot, args, session.keyspace, view).map(Plan::from)
+            route_all_keys(AllKeys::InSlot, args, session.keyspace, view).map(Plan::from)
         }
         Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo | Verb::Script => {
             eval::plan(spec, args, session, node, now_ms, out)

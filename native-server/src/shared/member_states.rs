@@ -39,7 +39,7 @@ pub struct SentinelPort {
 /// The keys of some keyspaces.
 pub type KeyCounts = BTreeMap<KeyspaceId, KeyCount>;
 
-/// Whether the members tell each other their subscribers, scripts and keys. Sentinel ports are told in any mode.
+/// Whether the members tell each other their subscribers and keys. Scripts and Sentinel ports are told in any mode.
 pub fn is_one_server(view: &ClusterView) -> bool {
     view.extension.settings.standalone && view.topology.members.len() > 1
 }

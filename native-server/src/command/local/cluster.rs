@@ -8,6 +8,7 @@ use crate::command::session::Session;
 use crate::command::table::Spec;
 use crate::host::resp::{Args, Replies};
 use kvorum_core::base::MemberId;
+use kvorum_core::node::Coverage;
 use kvorum_core::ring::{Liveness, Member, PartitionState, SLOT_COUNT, View, slot_of};
 use std::fmt::Write;
 use std::net::SocketAddr;
@@ -45,9 +46,9 @@ pub fn cluster(
     let is_plain = node.settings().listen_plain.is_some_and(|plain| {
         plain.port() == reached.port() && (plain.ip().is_unspecified() || plain.ip() == reached.ip())
     });
-    let view = if is_plain { &alone_at(view, reached) } else { &**view };
+    let (whole, view) = (view, if is_plain { &alone_at(view, reached) } else { &**view });
     match (word.as_slice(), args.len()) {
-        (b"info", 2) => out.verbatim(&info(view)),
+        (b"info", 2) => out.verbatim(&info(view, Coverage::of(whole))),
         (b"myid", 2) => out.bulk(node_id(view, view.me).as_bytes()),
         (b"myshardid", 2) => out.bulk(node_id(view, view.me).as_bytes()),
         (b"nodes", 2) => out.verbatim(&nodes(view)),
@@ -63,7 +64,7 @@ pub fn cluster(
             lines.iter().for_each(|line| out.bulk(line.as_bytes()));
         }
         (b"count-failure-reports", 3) => out.integer(0),
-        (b"keyslot" | b"info" | b"myid" | b"nodes" | b"slots" | b"shards" | b"countkeysinslot", _) => {
+        (b"keyslot" | b"info" | b"myid" | b"nodes" | b"slots" | b"shards" | b"countkeysinslot" | b"getkeysinslot", _) => {
             return Err(arity_of(spec, &String::from_utf8_lossy(&word)));
         }
         (
@@ -152,20 +153,18 @@ fn host_port(address: &str) -> (&str, u16) {
     (host.trim_start_matches('[').trim_end_matches(']'), port.parse().unwrap_or(0))
 }
 
-fn info(view: &View) -> String {
+fn info(view: &View, Coverage { served_count, is_ok }: Coverage) -> String {
     let topology = &view.topology;
     let live = topology.members.iter().filter(|member| is_live(view, member.id)).count();
-    let down = topology.partitions.iter().filter(|p| !p.owners.iter().any(|id| is_live(view, *id))).count();
-    let width = usize::from(SLOT_COUNT / topology.partition_count().max(1));
     let mut text = String::new();
     let mut line = |name: &str, value: &dyn std::fmt::Display| {
         let _ = write!(text, "{name}:{value}\r\n");
     };
-    line("cluster_state", &if down == 0 { "ok" } else { "fail" });
+    line("cluster_state", &if is_ok { "ok" } else { "fail" });
     line("cluster_slots_assigned", &SLOT_COUNT);
-    line("cluster_slots_ok", &(usize::from(SLOT_COUNT) - down * width));
+    line("cluster_slots_ok", &served_count);
     line("cluster_slots_pfail", &0);
-    line("cluster_slots_fail", &(down * width));
+    line("cluster_slots_fail", &(SLOT_COUNT - served_count));
     line("cluster_known_nodes", &topology.members.len());
     line("cluster_size", &live);
     line("cluster_current_epoch", &topology.epoch.0);

@@ -62,9 +62,11 @@ const ACL: &[&str] = &[
 
 const CLUSTER: &[&str] = &[
     "COUNTKEYSINSLOT <slot>",
-    "    Return the number of keys in <slot>, an estimate.",
+    "    Return the number of keys in <slot>.",
     "COUNT-FAILURE-REPORTS <node-id>",
     "    Return 0: see kvorum status.",
+    "GETKEYSINSLOT <slot> <count>",
+    "    Return up to <count> keys of <slot>.",
     "INFO",
     "    Return information about the cluster.",
     "KEYSLOT <key>",

@@ -1,5 +1,5 @@
-//! The scripts that clients have loaded, by the SHA-1 of their text. Each node has its own, and with `--mode redis`
-//! copies of those of the other nodes. Clients send a text again that a node does not know.
+//! The scripts that clients have loaded, by the SHA-1 of their text. Each node has its own, and copies of those of
+//! the other nodes. Clients send a text again that a node does not know.
 
 use crate::command::arguments::{CommandError, err};
 use bytes::Bytes;

@@ -1,0 +1,90 @@
+//! How many slots of database 0 a node can serve, for `CLUSTER INFO`.
+
+use super::problems::is_silent;
+use crate::base::{KeyspaceId, MemberId, PartitionId, Sabotage};
+use crate::quorum::{Electorate, Plan, Purpose};
+use crate::ring::{ClusterView, Liveness, Mode, SLOT_COUNT, View};
+
+/// See the module.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Coverage {
+    /// The slots for which the node reaches a quorum.
+    pub served_count: u16,
+    /// False if it serves no slot, or if all owners of a slot are down. The lack of some quorums leaves it true,
+    /// because some clients never connect to a cluster that has failed.
+    pub is_ok: bool,
+}
+
+impl Coverage {
+    /// Judges by a node's view. A node that is cut off can only suspect the others, so suspicions count.
+    pub fn of(view: &ClusterView) -> Coverage {
+        let members = view.topology.members.iter().map(|member| member.id);
+        let unreachable = members.filter(|id| is_silent(view, *id) || !view.is_usable(*id)).collect();
+        let answering = View { unreachable, ..view.view.clone() };
+        let is_live = |id: &MemberId| {
+            view.liveness_of(*id) != Liveness::Down && view.topology.member(*id).is_some_and(|it| !it.refilling)
+        };
+        let (keyspace, partition_count) = (KeyspaceId(0), view.topology.partition_count());
+        let single = view.extension.is_single(keyspace).then(|| view.partition_of(keyspace, b""));
+        let (mut served_count, mut has_owners) = (0, true);
+        for partition in (0..partition_count).map(|id| single.unwrap_or(PartitionId(id))) {
+            let has_owner = view.partition(partition).is_some_and(|state| state.owners.iter().any(is_live));
+            has_owners &= has_owner;
+            if has_owner && has_quorum(view, &answering, partition) {
+                served_count += SLOT_COUNT / partition_count;
+            }
+        }
+        Coverage { served_count, is_ok: has_owners && served_count > 0 }
+    }
+}
+
+/// Whether the members that are usable in `answering` can serve reads or writes of database 0.
+fn has_quorum(view: &ClusterView, answering: &View, partition: PartitionId) -> bool {
+    let Some(keyspace) = view.topology.keyspace(KeyspaceId(0)) else { return false };
+    match keyspace.mode {
+        _ if view.extension.is_merging(partition) => false,
+        Mode::Strong if view.extension.is_at_risk(partition) => false,
+        Mode::Strong => Electorate::of_journals(view, partition)
+            .is_some_and(|owners| owners.is_decided(|owner| answering.is_usable(owner))),
+        Mode::Available => {
+            Plan::new(answering, partition, keyspace.r.min(keyspace.w), Purpose::Write, Sabotage::NONE)
+                .is_some_and(|plan| plan.tally.possible() >= plan.tally.needed())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ring::fixture;
+    use alloc::sync::Arc;
+
+    /// The coverage at member 0, in partitions of 64. The last `lost_count` members have that liveness.
+    fn coverage(mode: Mode, (count, quorum): (u16, u8), lost_count: u16, liveness: Liveness) -> (u16, bool) {
+        let mut view = fixture::view(count, 3);
+        let keyspace = &mut Arc::make_mut(&mut view.topology).keyspaces[0];
+        (keyspace.mode, keyspace.r, keyspace.w) = (mode, quorum, quorum);
+        view.liveness = (count - lost_count..count).map(|id| (MemberId(id), liveness)).collect();
+        let Coverage { served_count, is_ok } = Coverage::of(&ClusterView::plain(view));
+        (served_count / 256, is_ok)
+    }
+
+    #[test]
+    fn a_node_that_only_suspects_all_others_serves_nothing() {
+        assert_eq!(coverage(Mode::Strong, (3, 2), 1, Liveness::Down), (64, true));
+        assert_eq!(coverage(Mode::Strong, (3, 2), 2, Liveness::Suspect), (0, false));
+        assert_eq!(coverage(Mode::Available, (3, 2), 2, Liveness::Suspect), (0, false));
+        assert_eq!(coverage(Mode::Available, (3, 1), 2, Liveness::Suspect), (64, true));
+    }
+
+    #[test]
+    fn the_loss_of_some_quorums_shows_only_in_the_count() {
+        assert_eq!(coverage(Mode::Strong, (5, 2), 2, Liveness::Down), (38, true));
+        assert_eq!(coverage(Mode::Available, (5, 2), 2, Liveness::Down), (64, true));
+    }
+
+    #[test]
+    fn a_slot_without_any_owner_fails_the_cluster() {
+        assert_eq!(coverage(Mode::Strong, (5, 2), 3, Liveness::Down), (25, false));
+    }
+}
