@@ -82,7 +82,8 @@ pub fn refusal_message(refusal: &Refusal, view: Option<&ClusterView>) -> String 
 
 /// Says why nothing was done, or that nobody knows.
 pub fn refuse(refusal: &Refusal, view: Option<&ClusterView>, out: &mut Replies<'_>) {
-    out.error(refusal.code(), &refusal_message(refusal, view));
+    let is_retried = out.is_for_cluster_client && matches!(refusal, Refusal::NoQuorum { .. });
+    out.error(if is_retried { "CLUSTERDOWN" } else { refusal.code() }, &refusal_message(refusal, view));
 }
 
 /// Whether the cluster has failed to acknowledge a request. One that has met a limit has written nothing, and may be repeated in parts.

@@ -1,19 +1,24 @@
 //! Routes the commands about all keys: `SCAN`, `KEYS`, `RANDOMKEY`, `DBSIZE` and `FLUSHDB`.
 //!
 //! They walk over the partitions of their keyspace. In a single keyspace all but `SCAN` are one call instead,
-//! and those that read walk only if that call is refused for a limit.
+//! and those that read walk only if that call is refused for a limit. A client of Redis Cluster gets the partitions of
+//! which this node is the master when its command, or its scan, begins.
 
 use super::args::Args;
+use super::cluster_client::slot_map_of;
 use super::error::{CommandError, err, integer, is, no_member, syntax};
 use super::mode_advice::NO_DATABASE;
 use super::route::Route;
+use super::scope::Caller;
 use super::task::{Fallback, Flush, OneStep, RandomWalk, ScanWalk, SlotKeys, Task, TaskKind, Walk};
-use crate::base::{KeyspaceId, Slot};
-use crate::ring::{ClusterView, SLOT_COUNT, partition_of};
+use crate::base::{KeyspaceId, PartitionId, Slot};
+use crate::ring::{ClusterView, SLOT_COUNT, SlotMap, partition_of};
 use crate::value::{Call, Definition, Kind, place_of};
-use alloc::{boxed::Box, vec::Vec};
+use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
-use core::ops::Range;
+
+/// A cursor has at most so many bits, because JavaScript clients keep it in a double.
+const CURSOR_BITS: u32 = 53;
 
 /// A command about all keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,8 +40,11 @@ pub enum AllKeys {
 }
 
 /// The keyspace that `SELECT` names.
-pub fn select(word: &[u8], view: Option<&ClusterView>) -> Result<KeyspaceId, CommandError> {
+pub fn select(word: &[u8], caller: Caller, view: Option<&ClusterView>) -> Result<KeyspaceId, CommandError> {
     let id = u8::try_from(integer(word)?).ok().map(KeyspaceId);
+    if caller.is_cluster_client && id != Some(caller.keyspace) {
+        return Err(err("SELECT is not allowed in cluster mode"));
+    }
     // Without a view any is taken. After a refusal, a client that goes on would write to database 0.
     id.filter(|id| view.is_none_or(|view| view.topology.keyspace(*id).is_some())).ok_or_else(|| {
         if view.is_some_and(|view| view.extension.settings.standalone) {
@@ -61,34 +69,37 @@ pub fn script_call(args: Args<'_>) -> Option<Call> {
     Some(Call::new(Definition::named(name.as_bytes())?, args.from(1).iter()))
 }
 
-/// Routes such a command of a client of `keyspace`.
+/// Routes such a command.
 pub fn route_all_keys(
     command: AllKeys,
     args: Args<'_>,
-    keyspace: KeyspaceId,
+    caller: Caller,
     view: Option<&ClusterView>,
 ) -> Result<Route, CommandError> {
+    let keyspace = caller.keyspace;
+    let map = caller.is_cluster_client.then(|| slot_map_of(view, keyspace)).transpose()?;
     let view = view.ok_or_else(no_member)?;
-    let (partitions, is_single) = (partitions_of(view, keyspace), view.extension.is_single(keyspace));
+    let (partitions, is_single) = (|| partitions_of(view, keyspace, map), view.extension.is_single(keyspace));
     let (walk, call) = match command {
-        AllKeys::Scan => (scan(args, view, keyspace)?, None),
+        AllKeys::Scan => (scan(args, view, keyspace, map)?, None),
         AllKeys::DbSize => {
-            let (next, end) = (partitions.start.into(), partitions.end.into());
             let call = is_single.then(|| Call::of(".dbsize", &[]));
-            (TaskKind::Count { next, end, sum: 0 }, call)
+            (TaskKind::Count { partitions: partitions().into_iter(), sum: 0 }, call)
         }
         AllKeys::Keys => {
-            let (walk, pattern) = (Walk::new(partitions), Bytes::copy_from_slice(args.get(1)));
+            let (walk, pattern) = (Walk::new(partitions()), Bytes::copy_from_slice(args.get(1)));
             let call = is_single.then(|| Call::of(".fewkeys", &[&pattern]));
             (TaskKind::Keys { walk, pattern, found: Vec::new(), bytes: 0 }, call)
         }
         AllKeys::RandomKey(dice) => {
             let call = is_single.then(|| Call::of(".randomkey", &[&dice.to_le_bytes()]));
-            (TaskKind::Random(RandomWalk::new(partitions, dice)), call)
+            (TaskKind::Random(RandomWalk::new(partitions(), dice)), call)
         }
-        AllKeys::InSlot => (in_slot(args, view, keyspace)?, None),
-        AllKeys::FlushDb => return flush(args, view, Some(keyspace)).map(Route::Run),
-        AllKeys::FlushAll => return flush(args, view, None).map(Route::Run),
+        AllKeys::InSlot => (in_slot(args, view, keyspace, map)?, None),
+        AllKeys::FlushAll if map.is_none() => return flush(args, view, None, None).map(Route::Run),
+        AllKeys::FlushDb | AllKeys::FlushAll => {
+            return flush(args, view, Some(keyspace), map).map(Route::Run);
+        }
     };
     let walk = Task::boxed(walk);
     Ok(Route::Run(match call {
@@ -97,14 +108,22 @@ pub fn route_all_keys(
     }))
 }
 
-/// The partitions in which a keyspace can have keys.
-fn partitions_of(view: &ClusterView, keyspace: KeyspaceId) -> Range<u16> {
-    let own = view.partition_of(keyspace, b"").0;
-    if view.extension.is_single(keyspace) { own..own + 1 } else { 0..view.topology.partition_count() }
+/// The partitions in which a keyspace can have keys. With a map, only those of which this node is the master.
+fn partitions_of(view: &ClusterView, keyspace: KeyspaceId, map: Option<&SlotMap>) -> Vec<u16> {
+    match map {
+        Some(map) => map.own().iter().map(|partition| partition.0).collect(),
+        None if view.extension.is_single(keyspace) => [view.partition_of(keyspace, b"").0].into(),
+        None => (0..view.topology.partition_count()).collect(),
+    }
 }
 
 /// Empties one keyspace, or all.
-fn flush(args: Args<'_>, view: &ClusterView, only: Option<KeyspaceId>) -> Result<Box<Task>, CommandError> {
+fn flush(
+    args: Args<'_>,
+    view: &ClusterView,
+    only: Option<KeyspaceId>,
+    map: Option<&SlotMap>,
+) -> Result<Box<Task>, CommandError> {
     let option = args.get(1);
     if args.len() > 2 || (args.len() == 2 && !is(option, "async") && !is(option, "sync")) {
         return Err(syntax());
@@ -117,18 +136,24 @@ fn flush(args: Args<'_>, view: &ClusterView, only: Option<KeyspaceId>) -> Result
     for keyspace in all.chain(only) {
         match view.extension.is_single(keyspace) {
             true => steps.push(keyspace),
-            false => walks.push((keyspace, Walk::with_expired(partitions_of(view, keyspace)))),
+            false => walks.push((keyspace, Walk::with_expired(partitions_of(view, keyspace, map)))),
         }
     }
     Ok(Task::boxed(TaskKind::Flush(Flush::new(steps, walks))))
 }
 
-fn scan(args: Args<'_>, view: &ClusterView, keyspace: KeyspaceId) -> Result<TaskKind, CommandError> {
+fn scan(
+    args: Args<'_>,
+    view: &ClusterView,
+    keyspace: KeyspaceId,
+    map: Option<&SlotMap>,
+) -> Result<TaskKind, CommandError> {
     let partition_count = view.topology.partition_count();
     let text = core::str::from_utf8(args.get(1)).ok();
-    let cursor = text.and_then(|text| text.parse().ok());
-    let at = cursor.and_then(|cursor| place_of(cursor, partition_count));
-    let mut at = Some(at.ok_or_else(|| err("invalid cursor"))?);
+    let cursor: u64 = text.and_then(|text| text.parse().ok()).ok_or_else(|| err("invalid cursor"))?;
+    let among = map.map(|map| slots_of_scan(cursor, map, partition_count)).transpose()?;
+    let place = cursor.saturating_sub(among.as_ref().map_or(0, |(_, tag)| *tag));
+    let mut at = Some(place_of(place, partition_count).ok_or_else(|| err("invalid cursor"))?);
     let (mut pattern, mut kind, mut count) = (None, None, 10);
     for option in (2..args.len()).step_by(2) {
         let (word, value) = (args.get(option), args.get(option + 1));
@@ -149,14 +174,39 @@ fn scan(args: Args<'_>, view: &ClusterView, keyspace: KeyspaceId) -> Result<Task
         }
     }
     let mut walk = ScanWalk::new(at, partition_count, count.min(10_000) as u32);
-    if view.extension.is_single(keyspace) {
+    if let Some((partitions, tag)) = among {
+        walk = walk.among(partitions, tag);
+    } else if view.extension.is_single(keyspace) {
         walk = walk.within(view.partition_of(keyspace, b""));
     }
     Ok(TaskKind::Scan { walk, pattern, kind, found: Vec::new() })
 }
 
-/// Counts the keys of a slot, or lists as many as a further argument says.
-fn in_slot(args: Args<'_>, view: &ClusterView, keyspace: KeyspaceId) -> Result<TaskKind, CommandError> {
+/// Returns the partitions with which the scan of a cluster client has begun, and the tag by which its cursors name them.
+/// The tag lies above the bits of a place, and has the low bits of the map's generation.
+fn slots_of_scan(
+    cursor: u64,
+    map: &SlotMap,
+    partition_count: u16,
+) -> Result<(Arc<[PartitionId]>, u64), CommandError> {
+    let place_bits = u32::BITS + partition_count.ilog2();
+    let mask = (1 << (CURSOR_BITS - place_bits)) - 1;
+    let generation = cursor.checked_sub(1).map_or(map.generation() & mask, |place| place >> place_bits);
+    let partitions =
+        map.own_before(map.generation().wrapping_sub(generation) & mask).filter(|_| generation <= mask);
+    let partitions = partitions.ok_or_else(|| {
+        err("invalid cursor: it is of another node, or this one has restarted or has had too many other slots since; scan again")
+    })?;
+    Ok((partitions.clone(), generation << place_bits))
+}
+
+/// Counts the keys of a slot, or lists as many as a further argument says. For a cluster client only its master has any.
+fn in_slot(
+    args: Args<'_>,
+    view: &ClusterView,
+    keyspace: KeyspaceId,
+    map: Option<&SlotMap>,
+) -> Result<TaskKind, CommandError> {
     let invalid = || err(if args.len() > 3 { "Invalid slot or number of keys" } else { "Invalid slot" });
     let slot = u16::try_from(integer(args.get(2))?).ok().filter(|slot| *slot < SLOT_COUNT);
     let slot = Slot(slot.ok_or_else(invalid)?);
@@ -168,5 +218,6 @@ fn in_slot(args: Args<'_>, view: &ClusterView, keyspace: KeyspaceId) -> Result<T
         true => view.partition_of(keyspace, b""),
         false => partition_of(slot, view.topology.partition_count()),
     };
-    Ok(TaskKind::SlotKeys(SlotKeys::new(Walk::new(partition.0..partition.0 + 1), slot, wanted)))
+    let walk = Walk::new(map.is_none_or(|map| map.is_own(partition)).then_some(partition.0));
+    Ok(TaskKind::SlotKeys(SlotKeys::new(walk, slot, wanted)))
 }

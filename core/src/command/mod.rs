@@ -2,7 +2,8 @@
 //!
 //! Read `route` first. A command becomes one [`Op`](crate::data::Op) with an [`Answer`] that encodes its reply, or a [`Task`] of several
 //! requests. `transaction` has `MULTI` and `WATCH`, `keyspace` the commands about all keys, and `session` what they leave
-//! for later commands. `connection` decides when each command of a client starts.
+//! for later commands. `connection` decides when each command of a client starts, and `cluster_client` which commands of a
+//! client of Redis Cluster are redirected.
 //!
 //! `command` knows no sockets, no users and no Lua, and it is told what time it is. Each module imports only those above it in this file.
 
@@ -19,6 +20,8 @@ mod queue;
 mod scope;
 mod verb;
 mod wait;
+
+mod cluster_client;
 
 mod task;
 
@@ -37,6 +40,7 @@ pub use answer::{
     refuse, reply_bytes, tells_size, unanswered,
 };
 pub use args::{Args, OwnedArgs};
+pub use cluster_client::{ClusterClient, InputPosition, Role};
 pub(crate) use connection::lanes::{Lanes, Start, Work};
 pub use connection::{
     Answers, Buffer, CommandKind, Connection, Driver, KeyAccess, Label, Limits, Origin, Pause, Polls,
@@ -55,6 +59,6 @@ pub use route::{Route, call_of, plain_request, route};
 pub use scope::{Caller, Scope};
 pub use session::{ReplyMode, Session};
 pub use task::{Blocking, Interruption, LocalJob, LocalScript, Next, OneStep, ScanWalk, Task, TaskKind};
-pub use transaction::Multi;
+pub use transaction::{Exec, Multi};
 pub use verb::Verb;
 pub use wait::check_arguments as check_wait_arguments;

@@ -3,7 +3,7 @@
 use super::answer::WatchedVersion;
 use super::args::{Args, OwnedArgs};
 use super::error::{CommandError, err};
-use crate::base::{KeyspaceId, Writer};
+use crate::base::{KeyspaceId, Slot, Writer};
 use crate::ring::slot_of;
 use crate::value::Call;
 use alloc::{boxed::Box, sync::Arc, vec, vec::Vec};
@@ -34,6 +34,10 @@ pub struct Queue {
     pub(super) is_broken: bool,
     /// The rights that they were checked against have changed: nothing will be done.
     pub(super) is_outdated: bool,
+    /// For a cluster client: the slot of its first key.
+    pub(super) slot: Option<Slot>,
+    /// A cluster client has named keys of another slot too: nothing will be done.
+    pub(super) is_cross_slot: bool,
 }
 
 /// A key that a client watches, and its version, once that was read.

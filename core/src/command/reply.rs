@@ -31,7 +31,7 @@ impl Encoded {
     #[inline]
     pub fn replies(&mut self, protocol: Protocol, answer_bytes: usize) -> Replies<'_> {
         let values = Encoded::is_worth(answer_bytes).then_some(&mut self.values);
-        Replies { out: &mut self.bytes, values, protocol }
+        Replies { values, ..Replies::new(&mut self.bytes, protocol) }
     }
     /// Its size.
     pub fn byte_count(&self) -> usize {
@@ -76,13 +76,15 @@ pub struct Replies<'a> {
     /// Takes large values, if they are not to be copied.
     values: Option<&'a mut Vec<(usize, Bytes)>>,
     protocol: Protocol,
+    /// Refusals get the codes that a client of Redis Cluster retries.
+    pub(super) is_for_cluster_client: bool,
 }
 
 impl<'a> Replies<'a> {
     /// Answers in `protocol`, appended to `out`.
     #[inline]
     pub fn new(out: &'a mut Vec<u8>, protocol: Protocol) -> Replies<'a> {
-        Replies { out, values: None, protocol }
+        Replies { out, values: None, protocol, is_for_cluster_client: false }
     }
     /// The version spoken.
     #[inline]

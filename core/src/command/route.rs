@@ -99,6 +99,7 @@ pub fn route(call: Arc<Call>, may_wait: bool, caller: Caller) -> Result<Route, C
                     let blocking = Blocking::new(call, waiting, is_one_step, caller.client)?;
                     Task::boxed(TaskKind::Blocking(Box::new(blocking)))
                 }
+                _ if caller.is_cluster_client => checked.map(|()| step_of(call))?,
                 _ if is_one_step => step_or_parts(call),
                 _ => in_parts(&call, true).map_or_else(|| checked.map(|()| step_of(call)), Ok)?,
             }))

@@ -19,6 +19,8 @@ pub struct Caller {
     pub protocol: Protocol,
     /// Unix milliseconds by its node's clock.
     pub now_ms: u64,
+    /// It has come through the port for clients of Redis Cluster, where nothing that names keys is done in parts.
+    pub is_cluster_client: bool,
 }
 
 /// The error for a command that only a strong keyspace has.

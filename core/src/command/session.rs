@@ -3,20 +3,21 @@
 
 use super::answer::Answer;
 use super::args::Args;
+use super::cluster_client::{CROSS_SLOT, ClusterClient, Role, slot_map_of};
 use super::error::{CommandError, err, no_member, wrong_arity};
 use super::keyspace::{AllKeys, route_all_keys, select};
 use super::queue::Queued;
 use super::reply::{Protocol, Replies};
 use super::route::Route;
 use super::scope::{Caller, Scope};
-use super::transaction::Multi;
+use super::transaction::{Exec, Multi};
 use super::verb::Verb;
 use super::wait::{self, LastWrite};
 use crate::base::KeyspaceId;
 use crate::data::Op;
-use crate::ring::ClusterView;
+use crate::ring::{ClusterView, slot_of};
 use crate::value::Call;
-use alloc::sync::Arc;
+use alloc::{boxed::Box, sync::Arc};
 use bytes::Bytes;
 
 /// What `CLIENT REPLY` has asked for.
@@ -44,6 +45,8 @@ pub struct Session {
     pub multi: Multi,
     /// The command that is being planned is not answered before the other members know what it has changed.
     pub awaits_members: bool,
+    /// Set if it has come through a port for clients of Redis Cluster.
+    pub cluster: Option<Box<ClusterClient>>,
     pub(super) last_write: LastWrite,
 }
 
@@ -52,12 +55,83 @@ impl Session {
     #[inline]
     pub fn caller(&self, client: u64, view: Option<&ClusterView>, now_ms: u64) -> Caller {
         let (keyspace, protocol) = (self.keyspace, self.protocol);
-        Caller { client, keyspace, scope: Scope::of(view, keyspace), protocol, now_ms }
+        let is_cluster_client = self.cluster.is_some();
+        Caller { client, keyspace, scope: Scope::of(view, keyspace), protocol, now_ms, is_cluster_client }
+    }
+
+    /// The port through which it has come, if it is a client of Redis Cluster.
+    #[inline]
+    pub fn role(&self) -> Option<Role> {
+        self.cluster.as_ref().map(|cluster| cluster.role)
+    }
+
+    /// Refuses or redirects the command of a cluster client by its keys or its shard channels. The driver asks before it
+    /// plans or queues a command.
+    #[inline]
+    pub fn admit<'k>(
+        &mut self,
+        (verb, args): (Verb, Args<'k>),
+        mut keys: impl Iterator<Item = &'k [u8]>,
+        view: Option<&ClusterView>,
+    ) -> Result<(), CommandError> {
+        let Some(cluster) = &mut self.cluster else { return Ok(()) };
+        // The messages of a node that has left would reach nobody, so any word serves as a key there.
+        let is_drained = || slot_map_of(view, self.keyspace).is_ok_and(|map| map.is_drained());
+        let first = keys.next().or_else(|| (verb.may_publish() && is_drained()).then(|| args.get(1)));
+        let Some(slot) = first.map(slot_of) else { return Ok(()) };
+        let map = slot_map_of(view, self.keyspace)?;
+        if keys.any(|key| slot_of(key) != slot) {
+            return Err(CROSS_SLOT);
+        }
+        // A drained node runs no command. It still queues those of a transaction, whose `EXEC` gives the answer.
+        let is_bound = self.multi.slot() == Some(slot) && (self.multi.is_open() || !map.is_drained());
+        cluster.admit(slot, map, is_bound)?;
+        self.multi.bind(slot);
+        Ok(())
+    }
+
+    /// [`Session::admit`] for a command on one key outside a transaction. After `false` the driver has to ask that.
+    #[inline]
+    pub fn admit_plain(&mut self, key: &[u8], view: Option<&ClusterView>) -> bool {
+        let Some(cluster) = &mut self.cluster else { return true };
+        let slot = slot_of(key);
+        slot_map_of(view, self.keyspace)
+            .is_ok_and(|map| map.redirection(slot).is_none() && cluster.admit(slot, map, false).is_ok())
+    }
+
+    /// Whether its blocking command has to end with [`Interruption::Drained`](super::Interruption::Drained). The driver
+    /// asks after each change of the view.
+    pub fn redirects_waiters(&self, view: Option<&ClusterView>) -> bool {
+        self.cluster.is_some() && slot_map_of(view, self.keyspace).is_ok_and(|map| map.is_drained())
+    }
+
+    /// `EXEC`: ends the transaction and the watch, or appends its answer and returns `None`.
+    ///
+    /// A node that was drained meanwhile redirects a cluster client. After a `WATCH` it answers as if a key
+    /// had changed, because the client would repeat the transaction without its watch.
+    pub fn exec(
+        &mut self,
+        view: Option<&ClusterView>,
+        out: &mut Replies<'_>,
+    ) -> Result<Option<Exec>, CommandError> {
+        let (slot, is_watching) =
+            (self.multi.slot().filter(|_| !self.multi.is_broken()), self.multi.is_watching());
+        let exec = self.multi.exec()?;
+        if let Some((cluster, slot)) = self.cluster.as_mut().zip(slot) {
+            let map = slot_map_of(view, self.keyspace)?;
+            let admitted = cluster.admit(slot, map, !map.is_drained());
+            if admitted.is_err() && is_watching {
+                out.null_array();
+                return Ok(None);
+            }
+            admitted?;
+        }
+        Ok(Some(exec))
     }
 
     /// Routes a command, or appends its answer and returns `None`. Only `RANDOMKEY` uses `random`.
     ///
-    /// `EXEC` goes to [`Multi::exec`] instead, because a transaction may hold commands of the driver.
+    /// `EXEC` goes to [`Session::exec`] instead, because a transaction may hold commands of the driver.
     pub fn plan(
         &mut self,
         (verb, args): (Verb, Args<'_>),
@@ -66,7 +140,7 @@ impl Session {
         random: u64,
         out: &mut Replies<'_>,
     ) -> Result<Option<Route>, CommandError> {
-        let all_keys = |command| route_all_keys(command, args, caller.keyspace, view).map(Some);
+        let all_keys = |command| route_all_keys(command, args, caller, view).map(Some);
         match verb {
             Verb::Scan => return all_keys(AllKeys::Scan),
             Verb::Keys => return all_keys(AllKeys::Keys),
@@ -86,7 +160,7 @@ impl Session {
                 out.ok();
             }
             Verb::Select => {
-                self.keyspace = select(args.get(1), view)?;
+                self.keyspace = select(args.get(1), caller, view)?;
                 out.ok();
             }
             Verb::Wait | Verb::WaitAof => {

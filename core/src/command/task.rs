@@ -131,9 +131,7 @@ pub enum TaskKind {
     /// `DBSIZE`.
     Count {
         /// Partitions still to be asked.
-        next: u32,
-        /// The last one, exclusive.
-        end: u32,
+        partitions: vec::IntoIter<u16>,
         /// Keys of the partitions that have answered.
         sum: u64,
     },
@@ -194,8 +192,13 @@ impl Task {
 
     /// Whether it must replace nothing that is written after its client has gone. `FLUSHDB` deletes whatever it finds.
     pub fn respects_newer(&self) -> bool {
-        !matches!(self.kind, TaskKind::Flush(_))
+        !self.is_flush()
     }
+
+    pub(super) fn is_flush(&self) -> bool {
+        matches!(self.kind, TaskKind::Flush(_))
+    }
+
     /// Chooses the keyspace.
     pub fn set_keyspace(&mut self, keyspace: KeyspaceId) {
         self.keyspace = keyspace;
@@ -404,10 +407,9 @@ impl Task {
             TaskKind::Keys { walk, .. } => walk.pull(),
             TaskKind::Random(walk) => walk.pull(),
             TaskKind::SlotKeys(keys) => keys.pull(),
-            TaskKind::Count { next, end, .. } => (*next < *end).then(|| {
-                *next += 1;
-                (0, Op::Count { partition: PartitionId((*next - 1) as u16) })
-            }),
+            TaskKind::Count { partitions, .. } => {
+                partitions.next().map(|id| (0, Op::Count { partition: PartitionId(id) }))
+            }
             TaskKind::Batch(batch) => batch.pull(),
             TaskKind::Step(step) => {
                 step.pull().map_err(|refusal| self.refusal = Some(refusal)).ok()?.map(|op| (0, op))
@@ -504,10 +506,13 @@ impl Task {
             }
             TaskKind::SlotKeys(keys) => {
                 let Reply::Page(page) = reply else { return };
-                self.listed_bytes += keys.listed_in(&page).map(|key| key.len() + LISTED_KEY_BYTES).sum::<usize>();
+                self.listed_bytes +=
+                    keys.listed_in(&page).map(|key| key.len() + LISTED_KEY_BYTES).sum::<usize>();
                 keys.on_page(number, &page);
                 if self.listed_bytes > KEYS_BYTES_MAX {
-                    self.refuse(Refusal::Invalid("the keys take more than 48 MiB; ask for fewer, or use SCAN"));
+                    self.refuse(Refusal::Invalid(
+                        "the keys take more than 48 MiB; ask for fewer, or use SCAN",
+                    ));
                 }
             }
             TaskKind::Count { sum, .. } => {
@@ -541,6 +546,11 @@ impl Task {
             if self.has_written && !refusal.is_in_doubt() {
                 let why = refusal_message(refusal, view);
                 return out.error("INDOUBT", &format!("done for some keys only. Another key: {why}"));
+            }
+            // A cluster client would repeat the transaction without its watch.
+            let is_guarded = matches!(&self.kind, TaskKind::Step(step) if step.is_guarded());
+            if out.is_for_cluster_client && is_guarded && refusal.may_pass() {
+                return out.null_array();
             }
             return refuse(refusal, view, out);
         }

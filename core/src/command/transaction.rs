@@ -6,9 +6,11 @@
 //! If all keys are of one slot of a strong keyspace, all commands are one step, and `WATCH` makes that depend on nothing having changed.
 //! Otherwise each command is a step by itself. They go out together, and those of one slot keep their order. That is also the way of
 //! unwatched basic commands that turn out to be too large or too long for a step. Scripts and collections are refused then.
+//! A client of Redis Cluster gets one step or a refusal.
 
 use super::answer::WatchedVersion;
 use super::args::Args;
+use super::cluster_client::CROSS_SLOT;
 use super::error::{CommandError, err, integer};
 use super::keyspace::listing_call;
 use super::queue::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Watched};
@@ -16,8 +18,9 @@ use super::reply::Replies;
 use super::route::{Route, check_arguments, route, route_basic, with_room};
 use super::scope::{Caller, Scope};
 use super::task::{Batch, Fallback, OneStep, Part, Shape, Step, Task, TaskKind};
-use crate::base::KeyspaceId;
+use crate::base::{KeyspaceId, Slot};
 use crate::data::Op;
+use crate::ring::slot_of;
 use crate::value::{Call, Command, Packed};
 use alloc::{boxed::Box, format, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -85,6 +88,23 @@ impl Multi {
     pub fn is_watching(&self) -> bool {
         !self.watched.is_empty()
     }
+
+    /// The slot in which the transaction of a cluster client has begun, with a `WATCH` or a queued command.
+    #[inline]
+    pub(super) fn slot(&self) -> Option<Slot> {
+        self.watched.first().map(|watched| slot_of(&watched.key)).or_else(|| self.queue.as_ref()?.slot)
+    }
+
+    /// A command of a cluster client names keys of that slot, and is not redirected.
+    #[inline]
+    pub(super) fn bind(&mut self, slot: Slot) {
+        let first = self.slot().unwrap_or(slot);
+        if let Some(queue) = &mut self.queue {
+            queue.slot = Some(first);
+            queue.is_cross_slot |= first != slot;
+        }
+    }
+
     /// Whether a command was refused, so that `EXEC` will do nothing.
     pub fn is_broken(&self) -> bool {
         self.queue.as_ref().is_some_and(|queue| queue.is_broken)
@@ -152,7 +172,10 @@ impl Multi {
             return Err(err("WATCH inside MULTI is not allowed"));
         }
         let keys = || self.watched.iter().map(|watched| &watched.key[..]).chain(args.from(1).iter());
-        caller.scope.check(keys())?;
+        caller
+            .scope
+            .check(keys())
+            .map_err(|error| if caller.is_cluster_client { CROSS_SLOT } else { error })?;
         let is_new =
             |key: &&[u8]| self.watched.iter().all(|it| it.key != key || it.keyspace != caller.keyspace);
         let bytes = |key: &[u8]| key.len() + COMMAND_BYTES;
@@ -267,6 +290,9 @@ impl Exec {
         if queue.is_outdated {
             return Err(abort("the rights of the user have changed since MULTI"));
         }
+        if queue.is_cross_slot {
+            return Err(CROSS_SLOT);
+        }
         if watched.iter().any(|watched| watched.keyspace != caller.keyspace) {
             return Err(abort("a watched key is in another database"));
         }
@@ -290,18 +316,33 @@ impl Exec {
                      FLUSHDB and RANDOMKEY during an upgrade: send them by themselves",
                 ));
             }
+            if caller.is_cluster_client && needs_parts(&commands) {
+                return Err(abort(
+                    "a transaction is atomic within one slot, so it takes no FLUSHDB, and KEYS, SCAN, DBSIZE or RANDOMKEY \
+                     only alone: send them by themselves",
+                ));
+            }
             return batch_of(commands, caller, &|call| route_by_itself(call, caller));
         };
         // Released versions did transactions on several strings key by key, at any size.
         let first = calls.iter().find_map(Command::key);
         let has_other_key =
             |command: &Command| command.call().is_none() || command.keys().any(|key| Some(key) != first);
-        let may_split =
-            watched.is_empty() && commands.iter().all(Due::is_basic) && calls.iter().any(has_other_key);
+        let may_split = !caller.is_cluster_client
+            && watched.is_empty()
+            && commands.iter().all(Due::is_basic)
+            && calls.iter().any(has_other_key);
         let step = Task::of_step(OneStep::new(never_ending_early(calls), watched, Shape::Exec(parts)));
         let in_parts = move || batch_of(commands, caller, &|call| Ok(route_basic(call))).ok();
         Ok(if may_split { step.or_else(Fallback::new(in_parts)) } else { step })
     }
+}
+
+/// Whether commands that are no step could be seen half done: several of them use keys, or one is a flush.
+fn needs_parts(commands: &[Due]) -> bool {
+    let is_flush = |due: &Due| matches!(due, Due::Planned(Step::Run(task)) if task.is_flush());
+    commands.iter().filter(|due| due.keys().is_none_or(|keys| !keys.is_empty())).count() > 1
+        || commands.iter().any(is_flush)
 }
 
 /// Makes calls of `KEYS`, `SCAN` and `DBSIZE` in a single keyspace. One that is alone stays the plain command, which needs no budget.

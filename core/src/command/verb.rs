@@ -43,6 +43,11 @@ impl Verb {
         matches!(self, Verb::Exec | Verb::Discard | Verb::Multi | Verb::Watch | Verb::Quit | Verb::Reset)
     }
 
+    /// Whether the command may send a message without naming a key.
+    pub(super) fn may_publish(self) -> bool {
+        matches!(self, Verb::Publish | Verb::Eval | Verb::EvalSha)
+    }
+
     /// Whether the command may be planned while earlier ones wait for their turn. Planning it must change
     /// nothing that those could notice, and its answer must not depend on their effects.
     pub(super) fn may_be_planned_early(self, args: Args<'_>, keyspace: KeyspaceId) -> bool {

@@ -97,6 +97,8 @@ pub struct Config {
     pub store: u64,
     /// Where clients reach it: host:port.
     pub listen: String,
+    /// Where clients of Redis Cluster reach it, if it has a port for them: host:port.
+    pub listen_cluster: Option<String>,
     /// Where its admin HTTP answers.
     pub admin: String,
     /// Where peers reach it.

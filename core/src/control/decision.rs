@@ -20,7 +20,7 @@ use super::planning::reports::{Reports, Subject};
 use super::planning::schedule::Schedule;
 use super::recovery::founding::is_succeeded_by;
 use super::recovery::introductions;
-use super::{Control, Departure, Leave, Notice, Start};
+use super::{Control, Departure, Leave, Notice, Setting, Start};
 use crate::base::trace::{Kind, split};
 use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
 use crate::message::{Ballot, ControlMessage, Expected, Header, Introduction, JoinRequest, Trust, Word};
@@ -332,7 +332,11 @@ impl Control {
         self.add_refills(&mut departures);
         let current = self.current.as_ref()?;
         self.settings.keep(|(epoch, _)| *epoch == current.topology.epoch);
-        let settings: Vec<_> = self.settings.requested(now).into_iter().map(|(_, setting)| setting).collect();
+        let mut settings: Vec<_> =
+            self.settings.requested(now).into_iter().map(|(_, setting)| setting).collect();
+        // At other addresses this node may be a copy of the member, whose own port must stay.
+        let port = Setting::ClusterPort(current.me, self.config.listen_cluster.clone());
+        settings.extend(Some(port).filter(|port| port.is_open(&current.extension) && !self.has_moved()));
         let room = self.room.request(current);
         let requests = Requests {
             joins: &self.admission.granted(now, &current.topology),

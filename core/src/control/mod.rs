@@ -64,7 +64,9 @@ pub use spread::Spread;
 use crate::base::{Bug, Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader};
 use crate::message::{ControlMessage, Header, JoinRequest, Word};
 use crate::register::{Answer, Proposal, Proposer};
-use crate::ring::{ClusterView, Disks, Folder, Liveness, Member, Report, ShardUse, Topology, View, fence};
+use crate::ring::{
+    ClusterView, Disks, Folder, Liveness, Member, Report, ShardUse, SlotMap, Topology, View, fence,
+};
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 use consensus::acceptor::TopologyAcceptor;
@@ -813,6 +815,8 @@ impl Control {
             behind: self.detector.suspicions().before(self.arrivals.overdue()),
             comparison: self.away.comparison(),
             refill: self.refill.status(now, current, |id| self.detector.is_down(id)),
+            lagging: self.lagging(current),
+            slot_map: self.view.as_ref().and_then(|view| view.slot_map.clone()),
         };
         let now = self.time(now);
         if !view.clocks_ahead.is_empty() && view.own_clock_error_ms(now).is_some() {
@@ -820,10 +824,27 @@ impl Control {
         }
         // Shared topologies and extensions are compared by their addresses.
         if self.view.as_deref() != Some(&view) {
+            if let Some(address) = &self.config.listen_cluster {
+                let map = SlotMap::new(&view, address, view.slot_map.as_deref(), self.config.entropy);
+                if view.slot_map.as_deref() != Some(&map) {
+                    view.slot_map = Some(Arc::new(map));
+                }
+            }
             let view = Arc::new(view);
             self.view = Some(view.clone());
             self.out.outputs.push_back(Output::View(view));
         }
+    }
+
+    /// See [`ClusterView::lagging`]. A member leaves only when all others have adopted its last moves, so after that
+    /// none lags.
+    fn lagging(&self, current: &Current) -> Vec<(MemberId, Epoch)> {
+        if self.config.listen_cluster.is_none() || self.refused.is_some() {
+            return Vec::new();
+        }
+        let others = current.extension.cluster_ports.iter().filter(|(id, _)| *id != current.me);
+        let epochs = others.map(|(id, _)| (*id, self.detector.suspicions().epoch_of(*id)));
+        epochs.filter(|(_, epoch)| *epoch < current.topology.epoch).collect()
     }
 
     /// The newest topology that this node has, in force or not yet.

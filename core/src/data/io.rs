@@ -434,6 +434,9 @@ pub struct Counters {
     /// Gauge: the same by keyspace, with those that have an end.
     #[serde(skip)]
     pub keyspaces: VecMap<KeyspaceId, KeyCount>,
+    /// Gauge: the same for the slots of database 0 that the port for cluster clients calls its own.
+    #[serde(skip)]
+    pub own_slots: KeyCount,
     /// Keys that expired since the start.
     pub expirations: u64,
     /// Keys that were evicted since the start.

@@ -22,7 +22,8 @@ impl Coverage {
         let unreachable = members.filter(|id| is_silent(view, *id) || !view.is_usable(*id)).collect();
         let answering = View { unreachable, ..view.view.clone() };
         let is_live = |id: &MemberId| {
-            view.liveness_of(*id) != Liveness::Down && view.topology.member(*id).is_some_and(|it| !it.refilling)
+            view.liveness_of(*id) != Liveness::Down
+                && view.topology.member(*id).is_some_and(|it| !it.refilling)
         };
         let (keyspace, partition_count) = (KeyspaceId(0), view.topology.partition_count());
         let single = view.extension.is_single(keyspace).then(|| view.partition_of(keyspace, b""));

@@ -12,7 +12,7 @@ mod room;
 pub use catching_up::CATCHING_UP_SECONDS;
 
 use super::remedy::Remedy;
-use crate::base::{MemberId, Now, PartitionId, Sabotage};
+use crate::base::{KeyspaceId, MemberId, Now, PartitionId, Sabotage};
 use crate::control::{CALL_OFF_SECONDS, Loss};
 use crate::data::{DiskReport, LargeCell, Standing};
 use crate::lsm::DiskState;
@@ -89,11 +89,13 @@ pub enum Code {
     NoRoomForValue,
     /// The siblings of a key are too large together to be sent to another member.
     KeyTooLarge,
+    /// The node has a port for cluster clients, and database 0 is not strong and sharded.
+    ClusterPortUnusable,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 26] = {
+    pub const ALL: [Code; 27] = {
         use Code::*;
         [
             NoMember,
@@ -122,6 +124,7 @@ impl Code {
             TooFewMembers,
             NoRoomForValue,
             KeyTooLarge,
+            ClusterPortUnusable,
         ]
     };
 
@@ -154,6 +157,7 @@ impl Code {
             Code::TooFewMembers => "too-few-members",
             Code::NoRoomForValue => "no-room-for-value",
             Code::KeyTooLarge => "key-too-large",
+            Code::ClusterPortUnusable => "cluster-port-unusable",
         }
     }
 }
@@ -666,6 +670,12 @@ impl List {
             let message =
                 format!("{name} ignores its --mode {given}: the cluster was created with --mode {mode}");
             self.warning(Code::ModeIgnored, message, Remedy::DropModeOrMove);
+        }
+        if view.slot_map.is_some() && (mode == "available" || view.extension.is_single(KeyspaceId(0))) {
+            let message = format!(
+                "{name} serves no keys at its --listen-cluster: that needs a database 0 that is strong and sharded, as with --mode strong"
+            );
+            self.warning(Code::ClusterPortUnusable, message, Remedy::DropModeOrMove);
         }
     }
 }

@@ -82,7 +82,7 @@ pub enum Remedy {
     CheckLoneClock,
     /// Look what garbage collection waits for.
     SeeStatus,
-    /// Take `--mode` out of the settings, or move to a new cluster that has it.
+    /// Take out the setting that needs another `--mode`, or move to a new cluster that has it.
     DropModeOrMove,
     /// Stop no node of a crowded zone until the copies have moved.
     AwaitSpread,

@@ -3,9 +3,10 @@
 //! Programs build a `View` by naming all of its fields, so it cannot get new ones.
 
 use super::extension::Extension;
+use super::slot_map::SlotMap;
 use super::view::{Liveness, View};
 use super::zones;
-use crate::base::{KeyspaceId, MemberId, Micros, Now, Order, PartitionId};
+use crate::base::{Epoch, KeyspaceId, MemberId, Micros, Now, Order, PartitionId};
 use alloc::{string::String, sync::Arc, vec::Vec};
 use core::ops::Deref;
 
@@ -45,6 +46,11 @@ pub struct ClusterView {
     pub comparison: Option<Comparison>,
     /// Whether this node's data is damaged, and what its refill waits for.
     pub refill: RefillStatus,
+    /// The members with a port for cluster clients that are not known to have adopted this topology, each with the latest
+    /// epoch that it has told. It is empty unless this node has such a port too.
+    pub lagging: Vec<(MemberId, Epoch)>,
+    /// Derived from the rest, if this node has such a port.
+    pub slot_map: Option<Arc<SlotMap>>,
 }
 
 /// What a node knows about the age of its own data folder.
@@ -154,6 +160,8 @@ impl ClusterView {
             behind: Vec::new(),
             comparison: None,
             refill: RefillStatus::default(),
+            lagging: Vec::new(),
+            slot_map: None,
         }
     }
 

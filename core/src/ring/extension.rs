@@ -6,7 +6,8 @@
 //! ```text
 //!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
 //!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┼ [settings] ┼ [learning u8] ┼ [rest] ┤
-//!  rest:      ├ lead zones ┼ waiting moves ┼ former copies u8 ┤    only behind the gate of protocol 7
+//!  rest:      ├ lead zones ┼ waiting moves ┼ former copies u8 ┼ [cluster ports] ┤    only behind the gate of protocol 7
+//!  port:      ├ member u16 ┼ address ┤
 //!  waiting:   ├ partition u16 ┼ target ┼ receivers ┤
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
@@ -74,6 +75,8 @@ pub struct Extension {
     pub waiting: Vec<WaitingMove>,
     /// The copies that each key had before members left, until it has as many again. Otherwise 0.
     pub former_copies: u8,
+    /// The members that have a port for cluster clients, sorted, each with its host:port.
+    pub cluster_ports: Vec<(MemberId, String)>,
 }
 
 /// A move that is put off, because some of the members that would gain the partition have no room for it. The partition's
@@ -128,6 +131,12 @@ impl Extension {
             true => PartitionId(u16::from(keyspace.0) % partition_count.max(1)),
             false => partition_of_key(key, partition_count),
         }
+    }
+
+    /// The address of a member's port for cluster clients, if it has one.
+    pub fn cluster_port_of(&self, member: MemberId) -> Option<&str> {
+        let at = self.cluster_ports.binary_search_by_key(&member, |(id, _)| *id).ok()?;
+        Some(&self.cluster_ports[at].1)
     }
 
     /// The move of a partition, if it waits for room.
@@ -208,7 +217,10 @@ impl Extension {
         self.former_lineages.iter().for_each(|lineage| w.u64(*lineage));
         w.varint(self.recovered_epoch.0);
         // Members compare hashes of these bytes, so what format 2 has stored must encode as it did.
-        let has_rest = !self.lead_zones.is_empty() || !self.waiting.is_empty() || self.former_copies > 0;
+        let has_rest = !self.lead_zones.is_empty()
+            || !self.waiting.is_empty()
+            || self.former_copies > 0
+            || !self.cluster_ports.is_empty();
         let has_settings = self.settings != Settings::default() || self.is_learning || has_rest;
         let has_lists = has_settings || !self.voters.is_empty() || !self.ancestors.is_empty();
         if self.single != 0 || has_lists {
@@ -253,6 +265,13 @@ impl Extension {
             }
         }
         w.u8(self.former_copies);
+        if !self.cluster_ports.is_empty() {
+            w.varint(self.cluster_ports.len() as u64);
+        }
+        for (member, address) in &self.cluster_ports {
+            w.u16(member.0);
+            w.bytes(address.as_bytes());
+        }
     }
 
     fn decode_rest(&mut self, r: &mut Reader<'_>) -> Result<(), DecodeError> {
@@ -273,6 +292,14 @@ impl Extension {
             return Err(r.error("waiting moves in order"));
         }
         self.former_copies = r.u8()?;
+        for _ in 0..if r.remaining() > 0 { r.count(3)? } else { 0 } {
+            let member = MemberId(r.u16()?);
+            let address = core::str::from_utf8(r.bytes()?).map_err(|_| r.error("an address in UTF-8"))?;
+            self.cluster_ports.push((member, address.into()));
+        }
+        if !self.cluster_ports.is_sorted_by(|a, b| a.0 < b.0) {
+            return Err(r.error("cluster ports in order"));
+        }
         Ok(())
     }
 

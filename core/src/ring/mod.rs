@@ -2,8 +2,8 @@
 //!
 //! `ring` knows no values, no clocks and no sockets. A [`View`] carries liveness, but it is never judged here. Read
 //! `slot`, `topology` and `view` first; `claim` and `placement` then say how partitions are shared out.
-//! `placement`, `extension`, `settings`, `ancestry`, `fence`, `zones`, `disk_use` and `cluster_view` are wiring
-//! between the control plane and the shards, and no part of the crate's stable interface.
+//! `placement`, `extension`, `settings`, `ancestry`, `fence`, `zones`, `disk_use`, `cluster_view` and `slot_map` are
+//! wiring between the control plane and the shards, and no part of the crate's stable interface.
 
 mod slot;
 mod topology;
@@ -19,6 +19,7 @@ pub mod fence;
 mod placement;
 mod report;
 mod settings;
+mod slot_map;
 #[doc(hidden)]
 pub mod zones;
 
@@ -43,6 +44,8 @@ pub use report::Report;
 #[doc(hidden)]
 pub use settings::{CacheLimits, EvictionPolicy, Settings};
 pub use slot::{SLOT_COUNT, partition_of, partition_of_key, slot_of};
+#[doc(hidden)]
+pub use slot_map::{ClusterNode, SlotMap};
 pub use topology::{
     Durability, Former, Keyspace, Member, Mode, PARTITION_COUNT_MAX, PARTITION_COUNT_MIN, PartitionState,
     Topology, TopologyError, VOTER_COUNT_MAX,

@@ -60,6 +60,7 @@
 //!                                        are ready and hear each other. With this line `progress` lets no request fail
 //! at 0s clients HABIT                    the clients are stubborn, hasty, repeating or deleting
 //! at 0s pipelines                        further connections pipeline commands, transactions and flushes
+//! at 0s cluster-port NODE                it has a port for clients of Redis Cluster, and those of `pipelines` are such
 //! at 0s backups                          backups are made while clients ask, and one when the cluster has settled
 //! at 0s single                           the cluster is founded with its first strong keyspace single
 //! at 0s ring TOKENS                      it is founded with the placement `ring`

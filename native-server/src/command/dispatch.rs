@@ -12,6 +12,7 @@ use kvorum_core::base::Micros;
 use kvorum_core::command::{Answer, encode_response, is, plain_request, without_mode_advice};
 use kvorum_core::data::Op;
 use kvorum_core::node::mode_of;
+use kvorum_core::ring::ClusterView;
 
 const NO_FEED: &str =
     "not done, try again: changes cannot be followed, because too few owners of some strong keys answer";
@@ -74,7 +75,11 @@ fn without_given_advice(error: CommandError, node: &dyn NodeFacts) -> CommandErr
 
 /// The fast path for the core's [`plain_request`], in a session that needs no check. `None` if [`plan`] has to be asked.
 #[inline(always)]
-pub fn plan_plain(args: Args<'_>, session: &Session) -> Option<(CommandId, Op, Answer)> {
+pub fn plan_plain(
+    args: Args<'_>,
+    session: &mut Session,
+    view: Option<&ClusterView>,
+) -> Option<(CommandId, Op, Answer)> {
     if session.multi.is_open()
         || session.is_restricted()
         || session.subscriptions().is_some()
@@ -83,6 +88,9 @@ pub fn plan_plain(args: Args<'_>, session: &Session) -> Option<(CommandId, Op, A
         return None;
     }
     let (op, answer) = plain_request(args)?;
+    if session.cluster.is_some() && !session.admit_plain(args.get(1), view) {
+        return None;
+    }
     Some((if matches!(op, Op::Get { .. }) { CommandId::GET } else { CommandId::SET }, op, answer))
 }
 

@@ -45,10 +45,17 @@ pub fn plan(
             message: "No matching script. Please use EVAL.".into(),
         })?,
     };
+    // At the ordinary port `EVAL_RO` ignores the first line.
+    let flags = if only_reads && session.cluster.is_none() { Default::default() } else { script.flags()? };
+    if flags.refuses_cluster && session.cluster.is_some() {
+        return Err(err("Can not run script on cluster, 'no-cluster' flag is set."));
+    }
     let user = session.login().filter(|_| session.is_restricted()).map(|login| login.user.name.as_str());
     let call = Invocation {
         script: &script,
-        is_read_only: only_reads || script.is_read_only()?,
+        is_read_only: only_reads || flags.is_read_only,
+        catches_other_keys: session.cluster.is_some()
+            && node.view().is_some_and(|view| view.allows_protocol_7()),
         protocol: session.protocol,
         user,
     };
@@ -78,7 +85,7 @@ fn load(
 ) -> Result<Plan, CommandError> {
     let scripts = Scripts::of_process();
     let script = scripts.load(text, false)?;
-    script.is_read_only()?;
+    script.flags()?;
     if text.len() > COMPILED_BYTES_IN_PLACE {
         share(&script, session, node);
         let step = OneStep::of(Command::Script(Box::new(compilation_of(&script, false))));
@@ -113,7 +120,7 @@ pub fn load_in_transaction(
         return load(text, session, node, now_ms, out);
     }
     let (script, local) = (Scripts::of_process().load(text, true)?, local_run(None, session, node, now_ms));
-    script.is_read_only()?;
+    script.flags()?;
     share(&script, session, node);
     let step = OneStep::of(Command::Script(Box::new(compilation_of(&script, true))));
     Ok(Plan::Run(Task::of_step(step.run_by(Some(local)))))

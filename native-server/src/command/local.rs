@@ -3,6 +3,7 @@
 
 mod client;
 mod cluster;
+mod cluster_port;
 mod config;
 mod describe;
 mod help;
@@ -60,7 +61,9 @@ pub fn run(
             return Ok(Next::Close);
         }
         Verb::Reset => {
+            let cluster = session.cluster.take();
             *session = Session::new(session.info.clone(), node.settings().access.anonymous());
+            session.cluster = cluster;
             session.info.set_name(String::new());
             session.info.set_keyspace(session.keyspace);
             session.info.set_protocol(Protocol::V2);
@@ -71,6 +74,7 @@ pub fn run(
             out.array(2);
             time::of_node(node.now_us()).iter().for_each(|number| out.bulk(number.as_bytes()));
         }
+        Verb::Role if let Some(role) = session.role() => cluster_port::role(role, node.settings(), out),
         Verb::Role => {
             out.array(3);
             out.bulk(b"master");
@@ -94,8 +98,11 @@ pub fn run(
             session.monitor.get_or_insert_with(|| node.settings().monitors.add(&session.info).into());
             out.ok();
         }
-        Verb::Info => out.verbatim(&info::info(args.from(1), session.keyspace, node)),
-        Verb::Command => describe::command(spec, args, out)?,
+        Verb::Info => out.verbatim(&info::info(args.from(1), session, node)),
+        Verb::Command => describe::command(spec, args, session.cluster.is_some(), out)?,
+        Verb::Cluster if let Some(role) = session.role() => {
+            cluster_port::cluster(spec, args, (session, role), node, out)?
+        }
         Verb::Cluster => cluster::cluster(spec, args, session, node, out)?,
         _ => return Err(err("internal error: the command is not implemented")),
     }

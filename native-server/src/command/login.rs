@@ -8,6 +8,7 @@ use super::plan::Plan;
 use super::session::Session;
 use crate::host::resp::{Args, Protocol, Replies};
 use crate::shared::access::{Credentials, DEFAULT, Login, LoginError, Port};
+use kvorum_core::command::Role;
 
 /// `AUTH`.
 pub fn auth(
@@ -142,13 +143,13 @@ fn greet(
     out.bulk(b"mode");
     out.bulk(if session.is_sentinel() {
         b"sentinel"
-    } else if node.is_standalone() {
+    } else if node.is_standalone() && session.cluster.is_none() {
         b"standalone"
     } else {
         b"cluster"
     });
     out.bulk(b"role");
-    out.bulk(b"master");
+    out.bulk(if session.role() == Some(Role::Replica) { b"replica" } else { b"master" });
     out.bulk(b"modules");
     out.array(0);
 }

@@ -77,6 +77,7 @@ pub use messages::encode_delivery;
 pub use monitor::Monitors;
 pub use node::{CommandStats, NodeFacts, NodeLoad, NodeSettings, Sentinel};
 pub use plan::Plan;
+pub use pubsub::leave_shard_channel;
 pub use script::{CpuMeter, Lua, Scripts};
 pub use session::Session;
 pub use slow_log::{SlowCommand, Summary};

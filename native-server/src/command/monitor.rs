@@ -48,7 +48,7 @@ impl Monitors {
     }
 
     pub(super) fn add(self: &Arc<Monitors>, client: &Arc<ClientInfo>) -> Monitor {
-        let mut lines = Subscriptions::new(self.channels.clone(), client.address);
+        let mut lines = Subscriptions::new(self.channels.clone(), client.address, false);
         lines.add(Topic::Channel, b"");
         client.set_monitor(true);
         self.count.fetch_add(1, Ordering::SeqCst);

@@ -13,7 +13,7 @@ use crate::shared::member_states::{MemberStates, is_one_server};
 use crate::shared::pubsub::Channels;
 use crate::shared::recipient::Address;
 use kvorum_core::base::{KeyspaceId, Now};
-use kvorum_core::command::Interruption;
+use kvorum_core::command::{Interruption, Role};
 use kvorum_core::data::KeyCount;
 use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
@@ -34,6 +34,8 @@ pub struct NodeSettings {
     pub listen: String,
     /// What `--listen-plain` is bound to.
     pub listen_plain: Option<SocketAddr>,
+    /// With `--listen-cluster`: where clients of Redis Cluster are told to reach it, as host:port.
+    pub listen_cluster: Option<String>,
     /// Set with `--listen-sentinel`.
     pub sentinel: Option<Sentinel>,
     /// Where its admin HTTP is told to be.
@@ -79,6 +81,14 @@ impl NodeSettings {
     pub fn has_feed(&self) -> bool {
         self.channels.feed.is_live(self.shard_count)
     }
+
+    /// The host and the port by which clients are told to reach the ordinary port, or one for cluster clients.
+    pub fn address_for(&self, role: Option<Role>) -> (&str, u16) {
+        let address = role.and(self.listen_cluster.as_ref()).unwrap_or(&self.listen);
+        let (host, port) = address.rsplit_once(':').unwrap_or_default();
+        (host, port.parse::<u16>().unwrap_or(0) + u16::from(role == Some(Role::Replica)))
+    }
+
     /// The number of its data folder; 0 until that is open.
     pub fn store(&self) -> u64 {
         self.store.get().copied().unwrap_or(0)
@@ -144,6 +154,8 @@ pub struct NodeLoad {
     pub evicted: u64,
     /// The live keys of each keyspace, and those that have an end.
     pub keyspaces: BTreeMap<KeyspaceId, KeyCount>,
+    /// The same for the slots of database 0 that the port for cluster clients calls its own.
+    pub own_slots: KeyCount,
     /// An engine of this node takes no writes.
     pub is_refusing: bool,
 }

@@ -16,7 +16,7 @@ use crate::host::resp::{Args, Replies};
 use crate::shared::pubsub::{NAME_BYTES_MAX, Subscriptions, Topic};
 use bytes::Bytes;
 use kvorum_core::command::matching;
-use kvorum_core::command::{Task, TaskKind, encode_response};
+use kvorum_core::command::{Role, Task, TaskKind, encode_response};
 
 /// Refuses what a subscriber may not send in RESP2, where it could not tell an answer from a message.
 pub fn check_subscribed(spec: &Spec, args: Args<'_>) -> Result<(), CommandError> {
@@ -54,6 +54,14 @@ pub fn plan(
         Verb::Unsubscribe => unsubscribe(spec, Topic::Channel, args, session, out),
         Verb::PUnsubscribe => unsubscribe(spec, Topic::Pattern, args, session, out),
         Verb::SUnsubscribe => unsubscribe(spec, Topic::Shard, args, session, out),
+        // Clients of Redis Cluster add up the answers of all masters and replicas.
+        _ if let Some(role) = session.role() => {
+            let census = Census::parse(spec, args)?;
+            let (topic, only) = census.subject();
+            let counts = (role == Role::Master).then(|| node.settings().channels.counts(topic, only));
+            encode_response(&census.answer(&counts.into_iter().flatten().collect()), out);
+            return Ok(Plan::Answered);
+        }
         _ => {
             let (census, channels) = (Census::parse(spec, args)?, &node.settings().channels);
             let knows_all =
@@ -75,8 +83,8 @@ pub fn plan(
 
 /// An `EXEC` is about to change subscriptions. They hold before its step runs, so that no message falls between the two.
 pub fn begin_subscribing(session: &mut Session, node: &dyn NodeFacts) {
-    let address = session.info.address;
-    let new = || Box::new(Subscriptions::new(node.settings().channels.clone(), address));
+    let (address, is_cluster_client) = (session.info.address, session.cluster.is_some());
+    let new = || Box::new(Subscriptions::new(node.settings().channels.clone(), address, is_cluster_client));
     session.change_subscriptions(|all| all.get_or_insert_with(new).begin());
 }
 
@@ -93,18 +101,18 @@ fn subscribe(
     if topic == Topic::Pattern && !names.clone().all(|pattern| matching::suits(pattern, NAME_BYTES_MAX)) {
         return Err(err("not done: a pattern with ?, [ or \\ has at most 256 bytes from its first * on"));
     }
-    let address = session.info.address;
+    let (address, is_cluster_client) = (session.info.address, session.cluster.is_some());
     let sentinel = node.settings().sentinel.as_ref().filter(|_| session.is_sentinel());
     let channels = sentinel.map_or(&node.settings().channels, |sentinel| &sentinel.channels);
     session.change_subscriptions(|subscriptions| {
-        let new = || Box::new(Subscriptions::new(channels.clone(), address));
+        let new = || Box::new(Subscriptions::new(channels.clone(), address, is_cluster_client));
         let subscriptions = subscriptions.get_or_insert_with(new);
         if !subscriptions.has_room(topic, names.clone()) {
             return Err(err("not done: the subscriptions of this node take half of its --memory"));
         }
         for name in names {
             subscriptions.add(topic, name);
-            confirm(spec, topic, Some(name), Some(subscriptions), out);
+            confirm(spec.name, topic, Some(name), Some(subscriptions), out);
         }
         Ok(())
     })
@@ -118,17 +126,25 @@ fn unsubscribe(spec: &Spec, topic: Topic, args: Args<'_>, session: &mut Session,
         };
         for name in &names {
             subscriptions.iter_mut().for_each(|all| all.remove(topic, name));
-            confirm(spec, topic, Some(name), subscriptions.as_deref(), out);
+            confirm(spec.name, topic, Some(name), subscriptions.as_deref(), out);
         }
         if names.is_empty() {
-            confirm(spec, topic, None, subscriptions.as_deref(), out);
+            confirm(spec.name, topic, None, subscriptions.as_deref(), out);
         }
+    });
+}
+
+/// Ends the subscription of a shard channel that has moved to another node, and tells the client as Redis does.
+pub fn leave_shard_channel(name: &[u8], session: &mut Session, out: &mut Replies<'_>) {
+    session.change_subscriptions(|subscriptions| {
+        subscriptions.iter_mut().for_each(|all| all.remove(Topic::Shard, name));
+        confirm("sunsubscribe", Topic::Shard, Some(name), subscriptions.as_deref(), out);
     });
 }
 
 /// Says how many subscriptions there are now. As in Redis, sharded channels are counted apart.
 fn confirm(
-    spec: &Spec,
+    command: &str,
     topic: Topic,
     name: Option<&[u8]>,
     all: Option<&Subscriptions>,
@@ -136,7 +152,7 @@ fn confirm(
 ) {
     let count = |topic| all.map_or(0, |all| all.names(topic).len() as i64);
     out.push(3);
-    out.bulk(spec.name.as_bytes());
+    out.bulk(command.as_bytes());
     match name {
         Some(name) => out.bulk(name),
         None => out.null(),

@@ -2,6 +2,7 @@
 
 use super::arguments::{CommandError, call_of, err, is, unknown_command, unknown_subcommand, wrong_arity};
 use super::description::unsupported;
+use super::messages::names_in;
 use super::node::NodeFacts;
 use super::plan::Plan;
 use super::scope::caller_of;
@@ -9,11 +10,32 @@ use super::session::Session;
 use super::table::{Spec, Verb};
 use super::{acl, eval, in_core, local, login, notifications, pubsub, rights, tracking};
 use crate::host::resp::{Args, Replies};
+use crate::shared::pubsub::Topic;
 use kvorum_core::command::{AllKeys, route, route_all_keys};
 
-/// Refuses a command that is unknown, that has the wrong number of arguments, or that this client may not send now.
+/// Refuses a command that is unknown, that has the wrong number of arguments, or that this client may not send now. It
+/// redirects a client of Redis Cluster that has to ask another node.
 #[inline]
 pub fn admit(
+    spec: Option<&'static Spec>,
+    args: Args<'_>,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+) -> Result<&'static Spec, CommandError> {
+    let spec = check(spec, args, session, node)?;
+    if session.cluster.is_some() {
+        let keys = spec.description_for(args.get(1)).keys_in(args).unwrap_or_default();
+        let channels = names_in(spec.verb, args).filter(|(topic, _)| *topic == Topic::Shard);
+        let keys =
+            keys.iter().map(|(at, _)| args.get(*at)).chain(channels.into_iter().flat_map(|(_, names)| names));
+        session.admit((spec.verb, args), keys, node.view().map(|view| &**view))?;
+    }
+    Ok(spec)
+}
+
+/// The part of [`admit`] that is repeated at `EXEC`.
+#[inline]
+pub fn check(
     spec: Option<&'static Spec>,
     args: Args<'_>,
     session: &mut Session,
@@ -84,7 +106,9 @@ fn plan_own(
     out: &mut Replies<'_>,
 ) -> Result<Plan, CommandError> {
     match spec.verb {
-        Verb::Cluster | Verb::ReadOnly | Verb::ReadWrite | Verb::Asking if node.is_standalone() => {
+        Verb::Cluster | Verb::ReadOnly | Verb::ReadWrite | Verb::Asking
+            if node.is_standalone() && session.cluster.is_none() =>
+        {
             Err(err("This instance has cluster support disabled"))
         }
         Verb::Cluster
@@ -120,7 +144,7 @@ fn plan_own(
         | Verb::Echo => in_core::plan(spec, args, session, node, now_ms, out),
         Verb::Cluster if is_about_slot(spec, args) => {
             let view = node.view().map(|view| &**view);
-            route_all_keys(AllKeys::InSlot, args, session.keyspace, view).map(Plan::from)
+            route_all_keys(AllKeys::InSlot, args, caller_of(session, node, now_ms), view).map(Plan::from)
         }
         Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo | Verb::Script => {
             eval::plan(spec, args, session, node, now_ms, out)

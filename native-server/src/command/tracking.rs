@@ -131,7 +131,11 @@ fn check(
 /// Returns false if the node has to follow changes first.
 fn switch_on(options: TrackingOptions, session: &mut Session, node: &dyn NodeFacts) -> bool {
     if session.tracking.is_none() {
-        let tracker = Tracker::new(node.settings().channels.trackers.clone(), session.info.address);
+        let tracker = Tracker::new(
+            node.settings().channels.trackers.clone(),
+            session.info.address,
+            session.cluster.is_some(),
+        );
         session.tracking = node.settings().has_feed().then(|| Box::new(Tracking::new(tracker)));
     }
     let Some(tracking) = &mut session.tracking else { return false };

@@ -9,7 +9,7 @@ use super::session::Session;
 use super::table::{Spec, Verb, find};
 use super::{eval, in_core, notifications, pubsub, route};
 use crate::host::resp::{Args, OwnedArgs, Replies};
-use kvorum_core::command::{Queued, Route, not_in_transaction};
+use kvorum_core::command::{Exec, Queued, Route, not_in_transaction};
 
 /// Queues a command that follows `MULTI`.
 #[cold]
@@ -139,20 +139,28 @@ pub fn plan(
         session.node_commands = None;
     }
     match spec.verb {
-        Verb::Exec => exec(session, node, now_ms),
+        Verb::Exec => match session.exec(node.view().map(|view| &**view), out)? {
+            Some(transaction) => exec(transaction, session, node, now_ms),
+            None => Ok(Plan::Answered),
+        },
         _ => in_core::plan(spec, args, session, node, now_ms, out),
     }
 }
 
-fn exec(session: &mut Session, node: &dyn NodeFacts, now_ms: u64) -> Result<Plan, CommandError> {
+fn exec(
+    transaction: Exec,
+    session: &mut Session,
+    node: &dyn NodeFacts,
+    now_ms: u64,
+) -> Result<Plan, CommandError> {
     let caller = caller_of(session, node, now_ms);
     let mut text_bytes = 0;
-    let mut task = session.multi.exec()?.into_task(caller, &mut |args, out| {
+    let mut task = transaction.into_task(caller, &mut |args, out| {
         let spec = find(args.get(0));
         if is_subscribing(spec) {
             pubsub::begin_subscribing(session, node);
         }
-        let spec = route::admit(spec, args, session, node)?;
+        let spec = route::check(spec, args, session, node)?;
         let planned = if let Some(text) = loaded_text(spec, args) {
             text_bytes += text.len();
             eval::load_in_transaction(text, text_bytes, session, node, now_ms, out)

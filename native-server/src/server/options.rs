@@ -55,6 +55,9 @@ pub struct ServerOptions {
     /// Address for other nodes
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7381")]
     pub peer: String,
+    /// Address for clients of Redis Cluster, in a cluster of --mode strong. The port after it is opened too, as this node's replica
+    #[arg(long, value_name = "ADDR")]
+    pub listen_cluster: Option<String>,
     /// Address at which this node answers as a Redis Sentinel, so that clients find another node when theirs fails
     #[arg(long, value_name = "ADDR")]
     pub listen_sentinel: Option<String>,
@@ -318,12 +321,19 @@ pub struct Addresses {
     pub listen: SocketAddr,
     /// Clients without TLS, if others have it.
     pub plain: Option<SocketAddr>,
+    /// Clients of Redis Cluster: the master's port. The next one is the replica's.
+    pub cluster: Option<SocketAddr>,
     /// Clients that look for a node.
     pub sentinel: Option<SocketAddr>,
     /// Admin HTTP.
     pub admin: SocketAddr,
     /// Peers.
     pub peer: SocketAddr,
+}
+
+/// The address of the replica whose master has that one. The last port has none.
+pub fn replica_address(master: SocketAddr) -> Option<SocketAddr> {
+    Some(SocketAddr::new(master.ip(), master.port().checked_add(1)?))
 }
 
 impl ServerOptions {
@@ -356,9 +366,12 @@ impl ServerOptions {
     pub fn check_ahead(&self) -> Result<(), String> {
         let addresses = self.check(self.addresses()?)?;
         self.check_seed(addresses)?;
-        let Addresses { listen, plain, sentinel, admin, peer } = addresses;
+        let Addresses { listen, plain, cluster, sentinel, admin, peer } = addresses;
+        let replica = cluster.filter(|master| master.port() != 0).and_then(replica_address);
         let mut seen = std::collections::BTreeSet::new();
-        let mut all = [listen, admin, peer].into_iter().chain(plain).chain(sentinel);
+        let mut all = [listen, admin, peer]
+            .into_iter()
+            .chain([plain, cluster, replica, sentinel].into_iter().flatten());
         if let Some(twice) = all.find(|address| address.port() != 0 && !seen.insert(*address)) {
             return Err(format!("{twice} is given twice: each port needs an address of its own"));
         }
@@ -380,6 +393,11 @@ impl ServerOptions {
         Ok(Addresses {
             listen: address_of("listen", &self.listen)?,
             plain: self.listen_plain.as_ref().map(|plain| address_of("listen-plain", plain)).transpose()?,
+            cluster: self
+                .listen_cluster
+                .as_ref()
+                .map(|text| address_of("listen-cluster", text))
+                .transpose()?,
             sentinel: self
                 .listen_sentinel
                 .as_ref()
@@ -393,6 +411,11 @@ impl ServerOptions {
     pub fn check(&self, addresses: Addresses) -> Result<Addresses, String> {
         if self.single && self.mode == ModeFlag::Available {
             return Err("only a strong database can be single: give --mode strong with --single".into());
+        }
+        if let Some(last) = addresses.cluster.filter(|master| replica_address(*master).is_none()) {
+            return Err(format!(
+                "--listen-cluster {last}: the port after it is needed too; give a lower one"
+            ));
         }
         if self.tokens.is_some() && self.placement != PlacementFlag::Ring {
             return Err("only the ring has tokens: give --placement ring with --tokens".into());
@@ -448,6 +471,7 @@ impl ServerOptions {
         let ports = [
             ("listen", Some(addresses.listen), by_password),
             ("listen-plain", addresses.plain, by_password),
+            ("listen-cluster", addresses.cluster, by_password),
             ("listen-sentinel", addresses.sentinel, by_password),
             ("admin", Some(addresses.admin), by_password),
             ("peer", Some(addresses.peer), by_certificate),
@@ -460,8 +484,8 @@ impl ServerOptions {
     /// Whether passwords and data go over a network as they are.
     pub fn is_readable_by_others(&self, addresses: Addresses) -> bool {
         let plain = match self.tls.is_on() {
-            false => [Some(addresses.listen), Some(addresses.admin), addresses.sentinel],
-            true => [addresses.plain, None, None],
+            false => [Some(addresses.listen), Some(addresses.admin), addresses.cluster, addresses.sentinel],
+            true => [addresses.plain, None, None, None],
         };
         self.password_file.is_some() && plain.iter().flatten().any(|address| !address.ip().is_loopback())
     }
@@ -592,6 +616,7 @@ mod tests {
             (&["--listen", "0.0.0.0:7379"][..], password),
             (&["--admin", "0.0.0.0:7380"], password),
             (&["--listen-sentinel", "0.0.0.0:26379"], password),
+            (&["--listen-cluster", "0.0.0.0:7382"], password),
             (&plain, password),
             (&["--peer", "0.0.0.0:7381"], certs),
         ] {

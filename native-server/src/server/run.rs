@@ -7,7 +7,7 @@ use super::data_dir::{DataDir, cannot_open};
 use super::failure::Failure;
 use super::files::{self, FileShares};
 use super::memory;
-use super::options::{Addresses, ModeFlag, ServerOptions};
+use super::options::{Addresses, ModeFlag, ServerOptions, replica_address};
 use super::random::random;
 use super::{advertise, early_http, ignored, stop_mark};
 use crate::admin::{self, Hub};
@@ -20,7 +20,7 @@ use crate::host::reloads::{self, Part};
 use crate::host::tuning::Tuning;
 use crate::host::unusable::Unusable;
 use crate::reactor::{
-    ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, READING, Readers,
+    ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, Port, READING, Readers,
     ShardDriver, ShardInbox, ShardMail, ShardTables, Shared, SharedShard, Stage, Stopped, WAKER,
 };
 use crate::shared::access::Access;
@@ -118,8 +118,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     shared.loading.send_replace(Some(if is_newborn { LISTENING } else { READING }));
     let failed = |error: std::io::Error| format!("the ports cannot be answered: {error}");
     let early_http = early_http::start(&shared, &sockets.admin).map_err(failed)?;
-    let threads =
-        spawn_threads(&shared, polls, sockets.clients, sockets.plain, sockets.sentinel, &sockets.peers)?;
+    let threads = spawn_threads(&shared, polls, sockets.clients, &sockets.peers)?;
     // Holds the lock of the folder until the end.
     let mut data = match early {
         Some(data) => data,
@@ -293,10 +292,8 @@ fn check_connections(options: &ServerOptions, open_max: u64, taken: u32) {
 }
 
 struct Sockets {
-    clients: TcpListener,
-    /// Of clients without TLS, if others have it.
-    plain: Option<TcpListener>,
-    sentinel: Option<TcpListener>,
+    /// The ports that speak the protocol of Redis.
+    clients: Vec<(Port, TcpListener)>,
     peers: TcpListener,
     admin: TcpListener,
 }
@@ -313,13 +310,29 @@ impl Sockets {
             listener.set_nonblocking(true).map_err(|error| format!("--{flag} {address}: {error}"))?;
             Ok::<_, String>(listener)
         };
-        Ok(Sockets {
-            clients: bind("listen", addresses.listen)?,
-            plain: addresses.plain.map(|plain| bind("listen-plain", plain)).transpose()?,
-            sentinel: addresses.sentinel.map(|address| bind("listen-sentinel", address)).transpose()?,
-            peers: bind("peer", addresses.peer)?,
-            admin: bind("admin", addresses.admin)?,
-        })
+        let mut clients = vec![(Port::Clients, bind("listen", addresses.listen)?)];
+        for (port, flag, address) in [
+            (Port::Plain, "listen-plain", addresses.plain),
+            (Port::Sentinel, "listen-sentinel", addresses.sentinel),
+            (Port::Master, "listen-cluster", addresses.cluster),
+        ] {
+            clients
+                .extend(address.map(|address| bind(flag, address)).transpose()?.map(|socket| (port, socket)));
+        }
+        let mut sockets =
+            Sockets { clients, peers: bind("peer", addresses.peer)?, admin: bind("admin", addresses.admin)? };
+        if let Some(master) = sockets.address_of(Port::Master) {
+            let needed = format!("--listen-cluster {master} needs the port after it too");
+            let address = replica_address(master).ok_or_else(|| needed.clone())?;
+            let replica = bind("listen-cluster", address).map_err(|why| format!("{needed}: {why}"))?;
+            sockets.clients.push((Port::Replica, replica));
+        }
+        Ok(sockets)
+    }
+
+    /// What a port for clients is bound to, if the node has it.
+    fn address_of(&self, port: Port) -> Option<SocketAddr> {
+        self.clients.iter().find(|(each, _)| *each == port)?.1.local_addr().ok()
     }
 }
 
@@ -333,12 +346,8 @@ fn settings(
 ) -> NodeSettings {
     let (advertised, own) = (options.advertise.as_ref(), advertise::own_addresses());
     let own = if options.peer.starts_with('*') { advertise::preferring_ipv4(own) } else { own };
-    let told = |listener: &TcpListener, flag: &str, port: Option<u16>| match listener.local_addr() {
-        Ok(address) => {
-            let port = port.unwrap_or(address.port());
-            advertise::told(SocketAddr::new(address.ip(), port), advertised, &own)
-        }
-        Err(_) => flag.to_owned(),
+    let told = |bound: Option<SocketAddr>, port: Option<u16>| {
+        bound.map(|it| advertise::told(SocketAddr::new(it.ip(), port.unwrap_or(it.port())), advertised, &own))
     };
     let memory_bytes = options.memory_bytes();
     let budget = Budget::for_memory(memory_bytes);
@@ -353,16 +362,18 @@ fn settings(
         name: options.name.clone(),
         store: OnceLock::new(),
         starts_standalone: options.mode == ModeFlag::Redis,
-        listen: told(&sockets.clients, &options.listen, advertised.and_then(|advertised| advertised.port)),
-        listen_plain: sockets.plain.as_ref().and_then(|plain| plain.local_addr().ok()),
-        sentinel: sockets.sentinel.as_ref().map(|listener| Sentinel {
+        listen: told(sockets.address_of(Port::Clients), advertised.and_then(|advertised| advertised.port))
+            .unwrap_or_else(|| options.listen.clone()),
+        listen_plain: sockets.address_of(Port::Plain),
+        listen_cluster: told(sockets.address_of(Port::Master), None),
+        sentinel: told(sockets.address_of(Port::Sentinel), None).map(|address| Sentinel {
             name: options.sentinel_name.clone(),
-            address: told(listener, options.listen_sentinel.as_deref().unwrap_or_default(), None),
+            address,
             channels: Channels::new(budget.bytes_max()).into(),
         }),
-        admin: told(&sockets.admin, &options.admin, None),
+        admin: told(sockets.admin.local_addr().ok(), None).unwrap_or_else(|| options.admin.clone()),
         admin_names: options.admin_name.clone(),
-        peer: told(&sockets.peers, &options.peer, None),
+        peer: told(sockets.peers.local_addr().ok(), None).unwrap_or_else(|| options.peer.clone()),
         data_dir: options.data.display().to_string(),
         shard_count,
         tuning: Tuning::new(options.tunables(), connections_limit).into(),
@@ -529,6 +540,7 @@ fn control(
         name: settings.name.clone(),
         store: settings.store(),
         listen: settings.listen.clone(),
+        listen_cluster: settings.listen_cluster.clone(),
         admin: settings.admin.clone(),
         peer: settings.peer.clone(),
         zone: settings.zone.clone().unwrap_or_default(),
@@ -565,15 +577,12 @@ fn event_queues(thread_count: u8) -> Result<(Vec<Poll>, Vec<Mailbox>), String> {
 fn spawn_threads(
     shared: &Arc<Shared>,
     polls: Vec<Poll>,
-    clients: TcpListener,
-    plain: Option<TcpListener>,
-    sentinel: Option<TcpListener>,
+    clients: Vec<(Port, TcpListener)>,
     peers: &TcpListener,
 ) -> Result<Vec<JoinHandle<Stopped>>, String> {
     let failed = |error: std::io::Error| format!("a data thread cannot be started: {error}");
     let me = shared.greeting(random()?, peers.local_addr().map_err(failed)?);
-    let mut listeners =
-        Listeners::of_clients(polls[0].registry(), clients, plain, sentinel).map_err(failed)?;
+    let mut listeners = Listeners::of_clients(polls[0].registry(), clients).map_err(failed)?;
     let spawn = |(index, poll)| {
         let (shared, listeners, me) = (shared.clone(), std::mem::take(&mut listeners), me.clone());
         let named = std::thread::Builder::new().name(format!("data-{index}"));
@@ -587,6 +596,9 @@ fn start_serving(shared: &Shared, shards: Vec<SharedShard>, control: ControlStar
     shared.set_shards(shards);
     let NodeSettings { name, listen, admin, peer, .. } = &shared.settings;
     tracing::info!("node {name}: clients on {listen}, admin on {admin}, peers on {peer}");
+    if let Some(address) = &shared.settings.listen_cluster {
+        tracing::info!("clients of Redis Cluster on {address}, with a replica on the port after it");
+    }
     shared.loading.send_replace(None);
     shared.mailboxes[1..].iter().for_each(|mailbox| mailbox.send(Mail::Start(None)));
     shared.mailboxes[0].send(Mail::Start(Some(Box::new(control))));

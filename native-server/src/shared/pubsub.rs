@@ -107,6 +107,8 @@ impl Delivery {
 #[derive(Debug)]
 struct Subscriber {
     address: Address,
+    /// It gets only the keyspace events of this node's own slots.
+    is_cluster_client: bool,
     since: Instant,
     inbox: Mutex<Inbox>,
     /// Its names in the table that are not those of keyspace events. It changes under the table's lock.
@@ -248,13 +250,24 @@ impl Channels {
         change(&mut self.table.write().unwrap_or_else(PoisonError::into_inner))
     }
     /// Gives a message to its subscribers, and returns how many those are. `wake` gets those whose threads have to look.
-    pub fn publish(&self, publication: &Publication, mut wake: impl FnMut(Address)) -> u64 {
+    pub fn publish(&self, publication: &Publication, wake: impl FnMut(Address)) -> u64 {
+        self.publish_event(publication, true, wake)
+    }
+
+    /// The same for a keyspace event, which reaches clients of Redis Cluster only if its key is in this node's own slots.
+    pub fn publish_event(
+        &self,
+        publication: &Publication,
+        is_own: bool,
+        mut wake: impl FnMut(Address),
+    ) -> u64 {
         let (table, mut waiting, mut count) = (self.table(), None, 0);
         if self.waiting_bytes.load(Ordering::Relaxed) > self.bytes_max {
             table.cut_off_slowest(&mut wake);
         }
         let mut undecided = Vec::new();
-        for (subscriber, pattern) in table.receivers(publication, |all| undecided.extend(all.values())) {
+        let receivers = table.receivers(publication, |all| undecided.extend(all.values()));
+        for (subscriber, pattern) in receivers.filter(|(it, _)| is_own || !it.is_cluster_client) {
             let waiting = waiting.get_or_insert_with(|| {
                 self.waiting_bytes.fetch_add(publication.byte_count(), Ordering::Relaxed);
                 Arc::new(Waiting { publication: publication.clone(), counted_in: self.waiting_bytes.clone() })
@@ -307,12 +320,30 @@ impl Channels {
     }
     /// A keyspace event may be lost. Disconnects who could have got it, and returns how many.
     pub fn on_missed_event(&self, wake: &mut dyn FnMut(Address)) -> usize {
+        self.disconnect_listeners(|_| true, wake)
+    }
+
+    /// This node's own slots have changed. Disconnects the clients of Redis Cluster that follow the changes in them.
+    pub fn on_own_slots_changed(&self, has_events: bool, wake: &mut dyn FnMut(Address)) {
+        self.trackers.on_own_slots_changed(wake);
+        if has_events {
+            self.disconnect_listeners(|it| it.is_cluster_client, wake);
+        }
+    }
+
+    fn disconnect_listeners(
+        &self,
+        is_chosen: fn(&Subscriber) -> bool,
+        wake: &mut dyn FnMut(Address),
+    ) -> usize {
         let table = self.table();
         let of =
             |topic: Topic| table.names[topic as usize].iter().filter(move |it| topic.demand(it.0).is_some());
         let affected = Topic::ALL.into_iter().flat_map(of).flat_map(|(_, all)| all.values());
-        affected.filter(|it| it.inbox().loss.replace(Loss::Gap).is_none()).map(|it| wake(it.address)).count()
+        let affected = affected.filter(|it| is_chosen(it) && it.inbox().loss.replace(Loss::Gap).is_none());
+        affected.map(|it| wake(it.address)).count()
     }
+
     /// The number of subscribers of each of these names that has any; of all names without `only`.
     pub fn counts(&self, topic: Topic, only: Option<&[Bytes]>) -> Vec<(Bytes, u64)> {
         let table = self.table();
@@ -390,9 +421,10 @@ pub struct Subscriptions {
 
 impl Subscriptions {
     /// None yet.
-    pub fn new(channels: Arc<Channels>, address: Address) -> Subscriptions {
+    pub fn new(channels: Arc<Channels>, address: Address, is_cluster_client: bool) -> Subscriptions {
         let subscriber = Arc::new(Subscriber {
             address,
+            is_cluster_client,
             since: Instant::now(),
             inbox: Mutex::default(),
             message_name_count: AtomicUsize::new(0),
@@ -516,7 +548,8 @@ mod tests {
     use super::*;
 
     fn subscribe(channels: &Arc<Channels>, id: u64, topic: Topic, name: &str) -> Subscriptions {
-        let mut subscriptions = Subscriptions::new(channels.clone(), Address { thread: 0, place: 0, id });
+        let mut subscriptions =
+            Subscriptions::new(channels.clone(), Address { thread: 0, place: 0, id }, false);
         subscriptions.add(topic, name.as_bytes());
         subscriptions
     }

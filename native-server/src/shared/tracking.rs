@@ -30,6 +30,8 @@ pub fn prefix_of<'p>(prefixes: &'p BTreeSet<Bytes>, key: &[u8]) -> Option<&'p By
 #[derive(Debug)]
 struct Inbox {
     address: Address,
+    /// In the mode `BCAST` it is told only of this node's own slots.
+    is_cluster_client: bool,
     waiting: Vec<Invalidation>,
     bytes: usize,
     loss: Option<Loss>,
@@ -115,8 +117,14 @@ impl Trackers {
             table.invalidate(other, wake);
         }
     }
-    /// A step has changed these keys, each with its author. `wake` gets the clients whose threads have to look.
-    pub fn on_changes(&self, changes: &[(Bytes, u64)], wake: &mut dyn FnMut(Address)) {
+    /// A step has changed these keys, each with its author. `is_own` says whether a key is in this node's own slots.
+    /// `wake` gets the clients whose threads have to look.
+    pub fn on_changes(
+        &self,
+        changes: &[(Bytes, u64)],
+        is_own: impl Fn(&[u8]) -> bool,
+        wake: &mut dyn FnMut(Address),
+    ) {
         let table = &mut *self.table();
         for (key, author) in changes {
             let hash = hash_key(key);
@@ -128,8 +136,9 @@ impl Trackers {
         for (&tracker, prefixes) in &table.prefixes {
             // As in Redis, each prefix has its own message.
             let mut messages = BTreeMap::<_, Invalidation>::new();
+            let hears_all = table.inboxes.all.get(&tracker).is_some_and(|inbox| !inbox.is_cluster_client);
             for (key, _) in changes.iter().filter(|(_, author)| *author != tracker) {
-                if let Some(prefix) = prefix_of(prefixes, key) {
+                if let Some(prefix) = prefix_of(prefixes, key).filter(|_| hears_all || is_own(key)) {
                     messages.entry(prefix).or_default().push(Bytes::copy_from_slice(key));
                 }
             }
@@ -144,6 +153,17 @@ impl Trackers {
         };
         self.table().inboxes.all.values_mut().filter(|inbox| inbox.loss.is_none()).map(disconnect).count()
     }
+
+    /// This node's own slots have changed. Disconnects those who are told only of them.
+    pub fn on_own_slots_changed(&self, wake: &mut dyn FnMut(Address)) {
+        let Table { prefixes, inboxes, .. } = &mut *self.table();
+        for tracker in prefixes.keys() {
+            if let Some(inbox) = inboxes.all.get_mut(tracker).filter(|inbox| inbox.is_cluster_client) {
+                inbox.loss.get_or_insert(Loss::Gap);
+                wake(inbox.address);
+            }
+        }
+    }
 }
 
 /// One connection's place among the [`Trackers`], until this is dropped.
@@ -156,10 +176,13 @@ pub struct Tracker {
 
 impl Tracker {
     /// It tracks nothing yet.
-    pub fn new(all: Arc<Trackers>, address: Address) -> Tracker {
+    pub fn new(all: Arc<Trackers>, address: Address, is_cluster_client: bool) -> Tracker {
         all.feed.hold(Demand::Always);
         let id = RandomState::new().hash_one(address) | 1;
-        all.table().inboxes.all.insert(id, Inbox { address, waiting: Vec::new(), bytes: 0, loss: None });
+        all.table()
+            .inboxes
+            .all
+            .insert(id, Inbox { address, is_cluster_client, waiting: Vec::new(), bytes: 0, loss: None });
         Tracker { all, id }
     }
     /// It is told of all keys with these prefixes.

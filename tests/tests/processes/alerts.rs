@@ -62,6 +62,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("catching-up", "warning", "KvorumCatchUpStalled"),
     ("no-room-to-catch-up", "critical", "KvorumCriticalProblem"),
     ("mode-ignored", "warning", "KvorumProblem"),
+    ("cluster-port-unusable", "warning", "KvorumProblem"),
     ("zone-crowded", "warning", "KvorumProblem"),
     ("move-lacks-room", "warning", "KvorumProblem"),
     ("no-spare-room", "warning", "KvorumProblem"),

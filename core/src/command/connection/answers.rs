@@ -239,7 +239,9 @@ impl<L, B: Buffer> Answers<L, B> {
         let encode = |mut out: Replies<'_>| {
             let begin = out.position();
             if !open.is_silent {
-                encode(open.answer.as_ref(), driver.session_and_view().1, &mut out);
+                let (session, view) = driver.session_and_view();
+                out.is_for_cluster_client = session.cluster.is_some();
+                encode(open.answer.as_ref(), view, &mut out);
             }
             driver.count_answer(&open.label, out.error_at(begin));
         };

@@ -3,7 +3,8 @@
 //! A *lane* is a single keyspace, or one slot of another one. Each lane has one *batch* in flight, which a
 //! shard runs in order: in one step, or after one round if it only reads. A batch may end early, and then its
 //! rest waits again. Lanes run side by side. But a task (a script, a `MULTI`, a `WATCH` or a command on
-//! several keys) is a barrier: no other lane is in flight beside it.
+//! several keys) is a barrier: no other lane is in flight beside it. Only a client of Redis Cluster, which expects
+//! no order among slots, has tasks that are none.
 //!
 //! The driver pushes all commands that have arrived, and then starts the batches that are due. It answers
 //! the commands in the order of their sequences. A write that is in doubt may still take effect later.
@@ -49,6 +50,8 @@ struct Entry {
     lane: u16,
     /// It shares no batch, for example because its answer needs more room than one has.
     is_alone: bool,
+    /// It is a task that is no barrier, as long as it can travel in a batch.
+    is_unordered: bool,
     work: Work,
 }
 
@@ -111,6 +114,12 @@ impl Entry {
     #[inline]
     fn task(&self) -> Option<&Task> {
         if let Work::Task(task) = &self.work { Some(task) } else { None }
+    }
+
+    /// A connection runs one task at a time, so one that goes on alone is always a barrier.
+    #[inline]
+    fn is_barrier(&self) -> bool {
+        self.task().is_some() && (self.is_alone || !self.is_unordered)
     }
 
     fn bytes(&self) -> usize {
@@ -269,7 +278,19 @@ impl Lanes {
             }
             Work::Task(task) => (task.step().map(|step| step.key()), task.step().is_none()),
         };
-        self.waiting.push_back(Entry { sequence, lane: lane_of(scope, key), is_alone, work });
+        self.waiting.push_back(Entry {
+            sequence,
+            lane: lane_of(scope, key),
+            is_alone,
+            is_unordered: false,
+            work,
+        });
+    }
+
+    /// Adds a task of a sharded keyspace that keeps its order only within its slot.
+    pub fn push_unordered(&mut self, sequence: u32, task: Box<Task>) {
+        self.push(sequence, Scope::Slot, Work::Task(task));
+        self.waiting.back_mut().expect("it was just added").is_unordered = true;
     }
 
     /// Returns whether a request would be due as soon as it is pushed.
@@ -283,7 +304,7 @@ impl Lanes {
     #[inline(always)]
     pub fn is_due(&self, window: usize) -> bool {
         let Some(next) = self.waiting.front() else { return false };
-        self.may_open(next.task().is_some(), window) && !self.busy.contains(&next.lane)
+        self.may_open(next.is_barrier(), window) && !self.busy.contains(&next.lane)
     }
 
     #[inline]
@@ -304,7 +325,7 @@ impl Lanes {
     pub fn take_due(&mut self, window: usize) -> Vec<Batch> {
         let (mut due, started_count) = (Vec::<Batch>::new(), self.busy.len());
         while let Some(next) = self.waiting.front() {
-            let (lane, is_barrier) = (next.lane, next.task().is_some());
+            let (lane, is_barrier) = (next.lane, next.is_barrier());
             // `contains` is vectorized, and most lanes of a sharded keyspace are new.
             if self.busy.contains(&lane) {
                 let Some(at) = self.busy[started_count..].iter().rposition(|it| *it == lane) else { break };

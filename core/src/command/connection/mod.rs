@@ -38,13 +38,14 @@ pub use sender::Origin;
 
 use super::answer::{Answer, NOT_BEGUN, is_unacknowledged, refuse, reply_bytes, tells_size, unanswered};
 use super::args::Args;
+use super::cluster_client::InputPosition;
 use super::error::is;
 use super::publication::Publication;
 use super::reply::Replies;
 use super::route::{Route, with_room};
 use super::scope::Scope;
 use super::session::Session;
-use super::task::Task;
+use super::task::{Interruption, Task};
 use super::verb::Verb;
 use crate::base::{Micros, Now};
 use crate::data::{Op, Refusal, Reply};
@@ -291,7 +292,12 @@ impl<L: Label, B: Buffer> Connection<L, B> {
                 driver.throttle(&Op::Run(Box::new(step.clone())));
             }
             let sequence = self.answers.push(open(driver, CommandKind::Task, may_write));
-            self.lanes.push(sequence, scope, Work::Task(task));
+            // The messages of a task go out when it ends, and must not pass a `PUBLISH` that waits.
+            if driver.session().cluster.is_some() && (self.messages.is_empty() || !task.may_publish()) {
+                self.lanes.push_unordered(sequence, task);
+            } else {
+                self.lanes.push(sequence, scope, Work::Task(task));
+            }
         } else if let Some(message) = task.publication()
             && !is_first
             && message.byte_count() <= QUEUED_BYTES_MAX
@@ -420,8 +426,12 @@ impl<L: Label, B: Buffer> Connection<L, B> {
         }
     }
 
-    fn run(&mut self, driver: &mut impl Driver<Label = L>, sequence: u32, task: Box<Task>) {
+    fn run(&mut self, driver: &mut impl Driver<Label = L>, sequence: u32, mut task: Box<Task>) {
         self.has_task = true;
+        let (session, view) = driver.session_and_view();
+        if let Some(blocking) = task.blocking().filter(|_| session.redirects_waiters(view)) {
+            blocking.interrupt(Interruption::Drained);
+        }
         self.check_presence(driver);
         let sender = self.sender.lend(driver.now());
         driver.run(sequence, RunningTask::new(task, sender));
@@ -563,6 +573,14 @@ impl<L: Label, B: Buffer> Connection<L, B> {
     pub fn on_input_drained(&mut self) {
         if !self.sender.is_fresh() && !self.has_unstarted() {
             self.sender.forget_pause();
+        }
+    }
+
+    /// The driver has written to the socket.
+    #[inline]
+    pub fn on_flushed(&self, session: &mut Session, input: InputPosition) {
+        if let Some(cluster) = session.cluster.as_mut().filter(|_| self.answers.buffer.is_sent()) {
+            cluster.on_sent(self.answers.first_sequence(), self.answers.next_sequence(), input);
         }
     }
 

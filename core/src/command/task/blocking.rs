@@ -2,10 +2,11 @@
 
 use crate::base::Micros;
 use crate::command::answer::{encode, refuse, reply_bytes};
+use crate::command::cluster_client::moved;
 use crate::command::error::{CommandError, err};
 use crate::command::reply::Replies;
-use crate::data::{Blocked, Ending, Op, Reply};
-use crate::ring::ClusterView;
+use crate::data::{Blocked, Ending, Op, Refusal, Reply};
+use crate::ring::{ClusterView, slot_of};
 use crate::value::{Call, Waiting};
 use alloc::sync::Arc;
 
@@ -21,6 +22,8 @@ pub enum Interruption {
     Error,
     /// Its client has hung up or lost its rights, or the node stops. The connection closes without an answer.
     Close,
+    /// The node is drained, and redirects its cluster client.
+    Drained,
 }
 
 /// A blocking command, from its plan to its answer.
@@ -114,7 +117,19 @@ impl Blocking {
             (Some(Ending::Unblocked), Some(Interruption::Error)) => {
                 out.error("UNBLOCKED", "client unblocked via CLIENT UNBLOCK");
             }
+            (Some(Ending::Unblocked), Some(Interruption::Drained)) => self.redirect(view, out),
             _ => out.null_array(),
+        }
+    }
+
+    fn redirect(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
+        let slot = slot_of(self.call.key().map_or(&[], |key| key));
+        match view.and_then(|view| view.slot_map.as_ref()?.redirection(slot)) {
+            Some(master) => {
+                let CommandError { code, message } = moved(slot, &master.address);
+                out.error(code, &message);
+            }
+            None => refuse(&Refusal::TryAgain("this node is leaving the cluster"), view, out),
         }
     }
 }

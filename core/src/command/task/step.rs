@@ -173,6 +173,11 @@ impl OneStep {
         matches!(self.shape, Shape::Watch(_))
     }
 
+    /// Whether it is an `EXEC` behind a `WATCH`.
+    pub fn is_guarded(&self) -> bool {
+        self.needs_watch() || !self.transaction.watched.is_empty()
+    }
+
     /// Whether its request needs the answer to a `WATCH`.
     pub fn needs_watch(&self) -> bool {
         !self.watched.is_empty()

@@ -8,9 +8,8 @@ use crate::base::PartitionId;
 use crate::data::{Op, Page, PageEntry};
 use crate::value::{cursor_of, hash_at};
 use alloc::collections::VecDeque;
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
-use core::ops::Range;
 
 /// Most keys of a page, dead ones among them.
 pub const PAGE_COUNT_MAX: u32 = 512;
@@ -29,7 +28,7 @@ const CANDIDATE_LOOK_MAX: u32 = 8_192;
 #[derive(Debug)]
 pub struct Walk {
     /// Those that are not begun.
-    partitions: Range<u16>,
+    partitions: vec::IntoIter<u16>,
     /// Pages that go on.
     pages: VecDeque<(PartitionId, u32)>,
     in_flight: usize,
@@ -38,11 +37,12 @@ pub struct Walk {
 
 impl Walk {
     /// Over these partitions.
-    pub fn new(partitions: Range<u16>) -> Walk {
+    pub fn new(partitions: impl IntoIterator<Item = u16>) -> Walk {
+        let partitions = Vec::from_iter(partitions).into_iter();
         Walk { partitions, pages: VecDeque::new(), in_flight: 0, with_expired: false }
     }
     /// The same with the keys that have expired and are still stored: a wrong clock may only hide them.
-    pub fn with_expired(partitions: Range<u16>) -> Walk {
+    pub fn with_expired(partitions: impl IntoIterator<Item = u16>) -> Walk {
         Walk { with_expired: true, ..Walk::new(partitions) }
     }
     /// The next page to ask for, with its partition; `None` when enough are in flight or none is left.
@@ -88,6 +88,8 @@ pub struct ScanWalk {
     partition_look: u32,
     /// Whether its cursor leaves the partition out.
     has_short_cursor: bool,
+    /// The only partitions that it visits, sorted, and what its cursor adds to a place to name them.
+    among: Option<(Arc<[PartitionId]>, u64)>,
 }
 
 impl ScanWalk {
@@ -103,6 +105,7 @@ impl ScanWalk {
             limit,
             partition_look: PARTITION_LOOK,
             has_short_cursor: false,
+            among: None,
         }
     }
 
@@ -112,7 +115,25 @@ impl ScanWalk {
         ScanWalk { at, partition_count: own.0 + 1, has_short_cursor: true, ..self }
     }
 
-    /// The same, through as many partitions as there are: a few keys come all at once.
+    /// The same among these partitions, which are sorted. Its cursor is that of a place, plus `tag`.
+    pub fn among(self, partitions: Arc<[PartitionId]>, tag: u64) -> ScanWalk {
+        let mut walk = ScanWalk { among: Some((partitions, tag)), ..self };
+        walk.at = walk.at.and_then(|(partition, hash)| {
+            let first = walk.first_from(partition.0)?;
+            Some((first, if first == partition { hash } else { 0 }))
+        });
+        walk
+    }
+
+    /// The first partition that it visits, from that number on.
+    fn first_from(&self, number: u16) -> Option<PartitionId> {
+        match &self.among {
+            Some((partitions, _)) => partitions.get(partitions.partition_point(|it| it.0 < number)).copied(),
+            None => (number < self.partition_count).then_some(PartitionId(number)),
+        }
+    }
+
+    /// Goes through as many partitions as there are: a few keys come all at once.
     pub fn through_all(self) -> ScanWalk {
         ScanWalk { partition_look: 0, ..self }
     }
@@ -138,17 +159,15 @@ impl ScanWalk {
         self.wanted = self.wanted.saturating_sub(entries.len() as u32);
         self.at = match cut.or(next_hash) {
             Some(hash) => Some((partition, hash)),
-            None => {
-                let next = partition.0 + 1;
-                (next < self.partition_count).then_some((PartitionId(next), 0))
-            }
+            None => self.first_from(partition.0 + 1).map(|next| (next, 0)),
         };
         entries
     }
     /// Where the next call goes on, 0 for nowhere.
     pub fn cursor(&self) -> u64 {
         let named = |partition| if self.has_short_cursor { PartitionId(0) } else { partition };
-        self.at.map_or(0, |(partition, hash)| cursor_of(named(partition), hash))
+        let tag = self.among.as_ref().map_or(0, |(_, tag)| *tag);
+        self.at.map_or(0, |(partition, hash)| cursor_of(named(partition), hash) + tag)
     }
 }
 
@@ -159,8 +178,7 @@ impl ScanWalk {
 #[derive(Debug)]
 pub struct RandomWalk {
     dice: u64,
-    first_partition: u32,
-    partition_count: u32,
+    partitions: Vec<u16>,
     /// Pages that begin in a partition: one round from the hash on, one up to it.
     begun: u32,
     /// Pages that go on: partition, hash, whether they belong to the second round.
@@ -172,11 +190,10 @@ pub struct RandomWalk {
 
 impl RandomWalk {
     /// Over these partitions; `dice` is any random number.
-    pub fn new(partitions: Range<u16>, dice: u64) -> RandomWalk {
+    pub fn new(partitions: impl IntoIterator<Item = u16>, dice: u64) -> RandomWalk {
         RandomWalk {
             dice,
-            first_partition: u32::from(partitions.start),
-            partition_count: partitions.len() as u32,
+            partitions: Vec::from_iter(partitions),
             begun: 0,
             pages: VecDeque::new(),
             in_flight: 0,
@@ -193,18 +210,19 @@ impl RandomWalk {
     }
     /// The next page to ask for, with a number that comes back with it; `None` when enough are in flight or found.
     pub fn pull(&mut self) -> Option<(u32, Op)> {
+        let partition_count = self.partitions.len() as u32;
         // Both rounds of one partition at once would favour its first keys.
-        if self.in_flight >= PAGES_IN_FLIGHT_MAX.min(self.partition_count as usize) || self.is_enough() {
+        if self.in_flight >= PAGES_IN_FLIGHT_MAX.min(self.partitions.len()) || self.is_enough() {
             return None;
         }
         let (partition, from_hash, is_second) = match self.pages.pop_front() {
             Some(page) => page,
-            None if self.begun < self.partition_count * 2 => {
-                let start = (self.dice >> 32) as u32 % self.partition_count;
-                let partition = self.first_partition + (start + self.begun) % self.partition_count;
-                let is_second = self.begun >= self.partition_count;
+            None if self.begun < partition_count * 2 => {
+                let start = (self.dice >> 32) as u32 % partition_count;
+                let partition = self.partitions[((start + self.begun) % partition_count) as usize];
+                let is_second = self.begun >= partition_count;
                 self.begun += 1;
-                (PartitionId(partition as u16), if is_second { 0 } else { self.hash() }, is_second)
+                (PartitionId(partition), if is_second { 0 } else { self.hash() }, is_second)
             }
             None => return None,
         };

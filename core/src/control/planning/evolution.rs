@@ -330,6 +330,7 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
     for setting in requests.settings.iter().filter(|setting| setting.is_open(requests.extension)) {
         setting.apply(&mut extension);
     }
+    extension.cluster_ports.retain(|(id, _)| next.member(*id).is_some());
     if fence::is_needed((topology, requests.extension), (&next, &extension)) {
         next.partitions.iter_mut().for_each(|state| state.since = next.epoch);
     }

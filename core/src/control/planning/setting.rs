@@ -1,7 +1,7 @@
-//! Settings of the whole cluster that operators and clients change.
+//! Settings in the extension of the topology that operators and clients change, or a node by its flags.
 
 use super::departure::{self, Obstacle};
-use crate::base::Order;
+use crate::base::{MemberId, Order};
 use crate::ring::{ClusterView, Extension, Liveness, zones};
 use alloc::{format, string::String, vec::Vec};
 
@@ -12,6 +12,8 @@ pub enum Setting {
     KeyspaceEvents(u16),
     /// See [`Extension::lead_zones`].
     LeadZones(Vec<String>),
+    /// A member's own entry of [`Extension::cluster_ports`].
+    ClusterPort(MemberId, Option<String>),
 }
 
 impl Setting {
@@ -27,6 +29,7 @@ impl Setting {
         match self {
             Setting::KeyspaceEvents(classes) => extension.settings.keyspace_events == *classes,
             Setting::LeadZones(zones) => extension.lead_zones == *zones,
+            Setting::ClusterPort(member, address) => extension.cluster_port_of(*member) == address.as_deref(),
         }
     }
 
@@ -50,14 +53,20 @@ impl Setting {
     }
 
     /// Whether it would change anything, and all members would understand that.
-    pub(super) fn is_open(&self, extension: &Extension) -> bool {
-        !self.is_done(extension) && (extension.allows_protocol_7() || !matches!(self, Setting::LeadZones(_)))
+    pub(in crate::control) fn is_open(&self, extension: &Extension) -> bool {
+        !self.is_done(extension)
+            && (extension.allows_protocol_7() || matches!(self, Setting::KeyspaceEvents(_)))
     }
 
     pub(super) fn apply(&self, extension: &mut Extension) {
         match self {
             Setting::KeyspaceEvents(classes) => extension.settings.keyspace_events = *classes,
             Setting::LeadZones(zones) => extension.lead_zones.clone_from(zones),
+            Setting::ClusterPort(member, address) => {
+                extension.cluster_ports.retain(|(id, _)| id != member);
+                extension.cluster_ports.extend(address.clone().map(|address| (*member, address)));
+                extension.cluster_ports.order_by_key(|(id, _)| *id);
+            }
         }
     }
 }

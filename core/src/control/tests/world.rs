@@ -252,6 +252,7 @@ impl World {
             name: name.to_string(),
             store: node.store,
             listen: format!("{}/listen{}", address(index), node.moves),
+            listen_cluster: None,
             admin: format!("{}/admin", address(index)),
             peer: address(index),
             zone: String::new(),

@@ -78,6 +78,12 @@ pub fn gauged(cx: &Context) -> Counters {
         count.expiring += totals.expiring;
         count.bytes += totals.bytes;
         count.expiring_ms = count.expiring_ms.saturating_add(seconds.saturating_mul(1_000));
+        if id.keyspace == KeyspaceId(0) && view.slot_map.as_ref().is_some_and(|map| map.is_own(id.partition))
+        {
+            let own = &mut counters.own_slots;
+            (own.keys, own.expiring) = (own.keys + totals.keys, own.expiring + totals.expiring);
+            own.expiring_ms = own.expiring_ms.saturating_add(seconds.saturating_mul(1_000));
+        }
         counters.expiring_keys += totals.expiring;
         counters.expiring_seconds = counters.expiring_seconds.saturating_add(seconds);
     }

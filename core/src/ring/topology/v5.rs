@@ -87,6 +87,17 @@ mod tests {
     }
 
     #[test]
+    fn the_ports_for_cluster_clients_come_last() {
+        let topology = (*fixture::view(3, 3).topology).clone();
+        let cluster_ports = vec![(MemberId(2), "h:1".into())];
+        let (extension, mut bytes) =
+            (Extension { protocol: 7, cluster_ports, ..Extension::default() }, Vec::new());
+        topology.encode_extended(&extension, &mut bytes);
+        assert!(bytes.ends_with(&[0, 0, 0, 1, 2, 0, 3, b'h', b':', b'1']));
+        assert_eq!(Topology::decode_extended(&mut Reader::new(&bytes)), Ok((topology, extension)));
+    }
+
+    #[test]
     fn the_tokens_of_a_ring_are_the_last_of_the_settings() {
         let topology = (*fixture::view(3, 3).topology).clone();
         for (is_learning, end) in [(false, &[][..]), (true, &[1])] {

@@ -32,6 +32,7 @@ macro_rules! checks {
 checks! {
     Order, C1, "operations on strong keys, searched for an order";
     Pipelines, C1, "pipelined commands, searched for one order";
+    Redirections, C1, "commands that followed a redirected one of their slot";
     Paxos, C1, "promises, proposals, votes and decisions";
     Ledger, C1, "answers about a bank's ledger";
     Watch, C1, "commits whose watched key had changed";
@@ -64,6 +65,7 @@ checks! {
     Bounds, C10, "queues of a node after its turn";
     Determinism, C11, "runs that were repeated";
     Healed, C12, "operations after healing";
+    Masters, C12, "slots, followed through the redirections of all nodes";
     LowDisks, C12, "refusals on low disks";
     Settled, C12, "operations beside a join that cannot finish";
     Room, C12, "turns of nodes with little room for moves";

@@ -24,6 +24,7 @@ mod kept;
 mod ledger;
 mod linear;
 mod lost;
+pub(super) mod masters;
 mod moves;
 mod notified;
 pub(crate) mod own_writes;

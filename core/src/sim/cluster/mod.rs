@@ -236,6 +236,12 @@ impl Cluster {
         [7379, 7380, 7381].map(|port| format!("n{}:{port}", node.0))
     }
 
+    /// The address of a node's port for cluster clients, if it has one.
+    pub fn cluster_port(&self, node: NodeIndex) -> Option<String> {
+        let has_port = self.script.has(|action| *action == Action::Strain(Strain::ClusterPort(node)));
+        has_port.then(|| format!("n{}:7382", node.0))
+    }
+
     pub fn birth(&self) -> Birth {
         let Options { seed, partitions, n, r, w, resolve, durability, mode, keyspaces, .. } = self.options;
         let lineage = checksum(&seed.to_le_bytes()) | 1;

@@ -13,6 +13,7 @@ mod size;
 mod backups;
 mod bug_scenes;
 mod caches;
+mod cluster;
 mod damage;
 mod folders;
 mod joins;

@@ -34,6 +34,8 @@ enum Source {
     BugScenes,
     /// Runs of other profiles, with backups.
     Backups,
+    /// Runs of `strong`, with clients of Redis Cluster.
+    Cluster,
 }
 
 impl Profile {
@@ -136,6 +138,11 @@ impl Profile {
             summary: "backups of available, strong and single databases under faults",
             source: Source::Backups,
         },
+        Profile {
+            name: "cluster",
+            summary: "clients of Redis Cluster that pipeline and follow redirections",
+            source: Source::Cluster,
+        },
     ];
 
     const fn of(
@@ -162,6 +169,7 @@ impl Profile {
             Source::Options(_, checks) => checks,
             Source::BugScenes => &[DeleteCounts, Abandoned],
             Source::Backups => &[Backups],
+            Source::Cluster => &[Pipelines, Redirections, Masters],
             Source::Queues => &[Jobs, Deliveries, Watch],
             Source::Hazard(Hazard::Joins) => &[Settled],
             Source::Hazard(Hazard::Moves) => &[Zones, Plans, Room, Moves],
@@ -226,6 +234,7 @@ impl Profile {
             Source::Hazard(hazard) => (hazard.options(seed), Some(hazard)),
             Source::Queues => (Options::queues(seed), Hazard::of_queues(seed)),
             Source::Backups => (super::backups::options(seed), None),
+            Source::Cluster => (super::cluster::options(seed), None),
             Source::BugScenes => (options_for(bug_of(seed), seed), None),
         }
     }
@@ -234,6 +243,7 @@ impl Profile {
         let script = match (self.source, hazard) {
             (Source::BugScenes, _) => script_for(bug_of(options.seed), options),
             (Source::Backups, _) => return with_ring(options, super::backups::script(options)),
+            (Source::Cluster, _) => return with_ring(options, super::cluster::script(options)),
             (_, Some(hazard)) => hazard.script(options),
             (_, None) => return with_ring(options, default_script(options)),
         };

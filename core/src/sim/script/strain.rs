@@ -85,6 +85,8 @@ pub enum Strain {
     Damage(NodeIndex),
     /// Backups are made while clients ask, and one when the cluster has settled.
     Backups,
+    /// A node has a port for clients of Redis Cluster from its first start. The clients of [`Strain::Pipelines`] use those.
+    ClusterPort(NodeIndex),
 }
 
 /// A way of clients that random draws would seldom give.
@@ -150,6 +152,7 @@ impl Strain {
             ("room", [node, bytes]) => Strain::Room(parse_node(node)?, parse_bounded(bytes, u32::MAX)?),
             ("plan", [at, node]) => Strain::Plan(parse_node(at)?, parse_node(node)?),
             ("damage", [node]) => Strain::Damage(parse_node(node)?),
+            ("cluster-port", [node]) => Strain::ClusterPort(parse_node(node)?),
             ("moved", []) => Strain::Moved,
             ("backups", []) => Strain::Backups,
             ("patient", []) => Strain::Patient,
@@ -202,6 +205,7 @@ impl fmt::Display for Strain {
             Strain::Room(node, bytes) => write!(f, "room {node} {bytes}"),
             Strain::Plan(at, node) => write!(f, "plan {at} {node}"),
             Strain::Damage(node) => write!(f, "damage {node}"),
+            Strain::ClusterPort(node) => write!(f, "cluster-port {node}"),
             Strain::Moved => f.write_str("moved"),
             Strain::Backups => f.write_str("backups"),
             Strain::Patient => f.write_str("patient"),

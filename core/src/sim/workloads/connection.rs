@@ -12,8 +12,8 @@ pub use threads::{ClientId, PAUSE_MIN, Threads};
 
 use crate::base::{KeyspaceId, Micros, Now, Random};
 use crate::command::{
-    self, Args, Blocking, Buffer, CommandError, CommandKind, Driver, Encoded, Label, Limits, Moment, Origin,
-    Polls, Publication, RunningTask, Session, Task, Ticket,
+    self, Args, Blocking, Buffer, CommandError, CommandKind, Driver, Encoded, Interruption, Label, Limits,
+    Moment, Origin, Polls, Publication, RunningTask, Session, Task, Ticket,
 };
 use crate::data::{Op, Reply, Request, Since};
 use crate::ring::ClusterView;
@@ -153,6 +153,11 @@ impl Connection {
     /// Starts all that is due, until the connection waits for replies, for room or for commands.
     pub fn advance(&mut self, node: &mut Node<'_>) {
         let (commands, driver) = (&mut self.commands, &mut SimDriver { client: &mut self.client, node });
+        if driver.client.session.redirects_waiters(driver.node.view.as_deref())
+            && let Some(blocking) = driver.client.task.as_mut().and_then(|(_, it)| it.task.blocking())
+        {
+            blocking.interrupt(Interruption::Drained);
+        }
         commands.resume_reads(driver);
         loop {
             commands.start_deferred(driver);

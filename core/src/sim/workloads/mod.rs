@@ -16,6 +16,7 @@ mod key_order;
 mod keys;
 mod listeners;
 mod pipelines;
+mod redirections;
 mod sessions;
 mod steady;
 mod workers;

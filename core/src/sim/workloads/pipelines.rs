@@ -1,24 +1,26 @@
 //! Connections that pipeline commands, transactions and flushes on a few keys of a strong keyspace.
 //!
 //! Their commands are routed and ordered by the code that the server uses. `checkers/serial.rs` then has to
-//! find one order for all answers of a lane.
+//! find one order for all answers of a lane. If nodes have ports for clients of Redis Cluster, the connections use
+//! those, and no command may be served behind a redirected one of its lane.
 
 use super::Workload;
 use super::connection::{ClientId, Threads};
 use super::context::Context;
-use crate::base::{KeyspaceId, Micros, Random};
+use super::redirections::{self, Redirections, slot_of_lane};
+use crate::base::{KeyspaceId, Micros, Random, Slot};
 use crate::control::KeyspaceRequest;
 use crate::data::Reply;
 use crate::node::Input;
-use crate::ring::{Keyspace, Mode};
-use crate::sim::checkers::Check;
+use crate::ring::{Keyspace, Mode, SLOT_COUNT};
 use crate::sim::checkers::serial::{Command, Finding, KEY_COUNT, Operation, Outcome, Scope, search};
+use crate::sim::checkers::{Check, masters};
 use crate::sim::cluster::{Audits, Timer};
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Script, Strain};
 use crate::sim::verdict::Checker;
 use crate::value::{Item, Response, integer};
-use alloc::{collections::VecDeque, format, vec, vec::Vec};
+use alloc::{collections::VecDeque, format, string::String, vec, vec::Vec};
 
 const KEYSPACE: KeyspaceId = KeyspaceId(8);
 const CONNECTION_COUNT: usize = 4;
@@ -37,6 +39,7 @@ pub(crate) struct Pipelines {
     /// The operations of all lanes.
     history: Vec<(u8, Operation)>,
     last_serial: u32,
+    redirections: Option<Redirections>,
 }
 
 struct Connection {
@@ -45,6 +48,10 @@ struct Connection {
     /// For each command without an answer: its place in the history. `MULTI` and what it queues have none.
     awaited: VecDeque<Option<usize>>,
     is_closed: bool,
+    /// The lanes that were redirected. No more of their commands are sent here.
+    redirected: Vec<u8>,
+    /// It has sent a blocking command. It stays open then, because a hang-up would end that without an answer.
+    has_blocked: bool,
 }
 
 impl Pipelines {
@@ -52,8 +59,14 @@ impl Pipelines {
     pub fn of(options: &Options, script: &Script) -> Option<Pipelines> {
         let mut random = Random::named(options.seed, "pipelines");
         let is_wanted = script.has(|action| *action == Action::Strain(Strain::Pipelines));
+        let redirections = Redirections::of(script);
         (is_wanted && options.mode == Mode::Strong).then(|| Pipelines {
-            lane_count: if random.chance(2, 3) { 1 } else { 3 },
+            lane_count: match redirections {
+                Some(_) => redirections::LANE_COUNT,
+                None if random.chance(2, 3) => 1,
+                None => 3,
+            },
+            redirections,
             random,
             connections: Default::default(),
             history: Vec::new(),
@@ -84,15 +97,7 @@ impl Pipelines {
 
     /// Sends a few commands at once over the connection at that place, which may have others in flight.
     fn send_pipeline(&mut self, cx: &mut Context<'_>, place: usize) {
-        let mut connection = self.connections[place].take().unwrap_or_else(|| {
-            let node = NodeIndex(self.random.below(cx.cluster.hosts.len() as u64) as u8);
-            Connection {
-                id: self.threads.connect(node, KEYSPACE),
-                node,
-                awaited: VecDeque::new(),
-                is_closed: false,
-            }
-        });
+        let mut connection = self.connections[place].take().unwrap_or_else(|| self.connect(cx));
         match cx.cluster.view_of(connection.node) {
             Some(view) if view.topology.keyspace(KEYSPACE).is_none() => {
                 self.create_keyspace(cx, connection.node)
@@ -100,14 +105,25 @@ impl Pipelines {
             Some(_)
                 if connection.awaited.iter().flatten().count() < OPEN_COUNT_MAX && !connection.is_closed =>
             {
+                let retries = self.redirections.as_mut().map(|it| it.take_retries(connection.node));
+                for (lane, commands) in retries.into_iter().flatten() {
+                    self.send(cx, &mut connection, lane, commands);
+                }
                 let only_reads = self.random.chance(1, 3);
                 for _ in 0..self.random.between(1, 5) {
                     let lane = self.random.below(self.lane_count.into()) as u8;
                     for commands in self.draw(lane, only_reads) {
                         self.send(cx, &mut connection, lane, commands);
                     }
+                    // The commands behind a wait are planned later, perhaps by another view.
+                    if self.redirections.is_some() && self.random.chance(1, 4) {
+                        let line = format!("BLPOP none{} 0.2", self.random.below(50));
+                        connection.awaited.push_back(None);
+                        connection.has_blocked = true;
+                        self.threads.send(cx, connection.id, line);
+                    }
                 }
-                if self.random.chance(1, 10) {
+                if self.random.chance(1, 10) && !connection.has_blocked {
                     connection.is_closed = true;
                     self.threads.close(cx, connection.id);
                 }
@@ -118,8 +134,26 @@ impl Pipelines {
         self.take_answers(cx);
     }
 
+    fn connect(&mut self, cx: &Context<'_>) -> Connection {
+        let (node, id) = match &self.redirections {
+            Some(redirections) => {
+                let node = redirections.choose_node(&mut self.random);
+                (node, self.threads.connect_to_cluster_port(node, KEYSPACE))
+            }
+            None => {
+                let node = NodeIndex(self.random.below(cx.cluster.hosts.len() as u64) as u8);
+                (node, self.threads.connect(node, KEYSPACE))
+            }
+        };
+        let (awaited, redirected) = (VecDeque::new(), Vec::new());
+        Connection { id, node, awaited, is_closed: false, redirected, has_blocked: false }
+    }
+
     /// Sends one command, or several as a transaction.
     fn send(&mut self, cx: &mut Context<'_>, connection: &mut Connection, lane: u8, commands: Vec<Command>) {
+        if connection.redirected.contains(&lane) {
+            return;
+        }
         // The keys of a single keyspace lie in different slots.
         let prefix = if self.lane_count == 1 { "p".into() } else { format!("{{p{lane}}}") };
         let (mut lines, is_exec): (Vec<_>, _) =
@@ -145,13 +179,37 @@ impl Pipelines {
     }
 
     /// Enters the answers into the history, and ends the connections that have all of theirs.
-    fn take_answers(&mut self, cx: &Context<'_>) {
+    fn take_answers(&mut self, cx: &mut Context<'_>) {
         for place in &mut self.connections {
             let Some(connection) = place else { continue };
             while let Some(answer) = self.threads.take_answer(connection.id) {
-                if let Some(index) = connection.awaited.pop_front().expect("each answer has its command") {
-                    let (_, operation) = &mut self.history[index];
-                    operation.outcome = outcome_of(&answer, operation.is_exec, cx.cluster.now);
+                let index = connection.awaited.pop_front().expect("each answer has its command");
+                let is_moved = self.redirections.as_mut().is_some_and(|it| it.on_answer(&answer));
+                // The command that a `MULTI` has queued belongs to the next operation.
+                let next = index.or_else(|| connection.awaited.iter().flatten().next().copied());
+                let lane = next.map(|next| self.history[next].0);
+                let is_of_lane =
+                    |lane: &u8| answer.starts_with(format!("-MOVED {} ", slot_of_lane(*lane).0).as_bytes());
+                let follows_redirection = lane.is_some_and(|lane| connection.redirected.contains(&lane));
+                connection.redirected.extend(lane.filter(|lane| is_moved && is_of_lane(lane)));
+                let Some(index) = index else { continue };
+                let (lane, operation) = &mut self.history[index];
+                operation.outcome = outcome_of(&answer, operation.is_exec, cx.cluster.now);
+                let Some(redirections) = &mut self.redirections else { continue };
+                if is_moved || (follows_redirection && answer.starts_with(b"-EXECABORT")) {
+                    operation.outcome = Outcome::NotDone;
+                    redirections.retry(*lane, &operation.commands);
+                }
+                cx.findings.count(Check::Redirections, follows_redirection.into());
+                if follows_redirection && operation.outcome != Outcome::NotDone {
+                    let node = connection.node;
+                    cx.report(
+                        Checker::C1,
+                        format!("{node} has served a command behind a redirected one of lane {lane}"),
+                    );
+                }
+                if answer.starts_with(b"-NOQUORUM") {
+                    cx.report(Checker::C12, "a cluster client got -NOQUORUM, which it does not retry".into());
                 }
             }
             if let Some(ended) = place.take_if(|it| it.awaited.is_empty()) {
@@ -202,6 +260,13 @@ impl Workload for Pipelines {
             cx.tick_after(Micros(self.random.between(1, pause_max)));
             let place = self.random.below(CONNECTION_COUNT as u64) as usize;
             self.send_pipeline(cx, place);
+            if self.redirections.is_some() {
+                cx.findings.count(Check::Masters, 1);
+                let slot = Slot(self.random.below(SLOT_COUNT.into()) as u16);
+                masters::find_circle(cx.cluster, slot)
+                    .into_iter()
+                    .for_each(|text| cx.report(Checker::C12, text));
+            }
         }
     }
 
@@ -220,6 +285,10 @@ impl Workload for Pipelines {
             lost.awaited.iter().flatten().for_each(|index| self.history[*index].1.outcome = Outcome::NotDone);
             self.threads.remove(lost.id);
         }
+    }
+
+    fn finish(&mut self, cx: &mut Context<'_>) -> Option<String> {
+        self.redirections.as_ref().and_then(|_| masters::find_disagreement(cx.cluster))
     }
 
     fn check(&mut self, cx: &mut Context<'_>, _: &Audits) {

@@ -34,6 +34,7 @@ impl World {
             return;
         }
         let (birth, seed) = (self.cluster.birth(), self.seed_for(node));
+        let listen_cluster = self.cluster.cluster_port(node);
         let Some(host) = self.cluster.host(node) else { return };
         (host.seed, host.refusal) = (seed, None);
         if !has_lived {
@@ -50,6 +51,7 @@ impl World {
             name: node.to_string(),
             store: host.store,
             listen,
+            listen_cluster,
             admin,
             peer,
             zone: host.zone.clone().unwrap_or_default(),

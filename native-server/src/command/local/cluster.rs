@@ -1,6 +1,6 @@
-//! `CLUSTER` and its subcommands, by which clients of Redis Cluster find nodes. Kvorum has no masters: a member is
-//! shown as the master of the slots for which it should be asked first. The ids by which clients and tools know nodes
-//! are made here too.
+//! `CLUSTER` and its subcommands, as the ordinary port answers them. A member is shown as the master of the slots for
+//! which it should be asked first, and as a replica of its other ones. The ids by which clients and tools know nodes are
+//! made here too.
 
 use crate::command::arguments::{CommandError, arity_of, err, unknown_subcommand};
 use crate::command::node::NodeFacts;
@@ -9,7 +9,7 @@ use crate::command::table::Spec;
 use crate::host::resp::{Args, Replies};
 use kvorum_core::base::MemberId;
 use kvorum_core::node::Coverage;
-use kvorum_core::ring::{Liveness, Member, PartitionState, SLOT_COUNT, View, slot_of};
+use kvorum_core::ring::{ClusterView, Liveness, Member, PartitionState, SLOT_COUNT, View, slot_of};
 use std::fmt::Write;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -48,7 +48,11 @@ pub fn cluster(
     });
     let (whole, view) = (view, if is_plain { &alone_at(view, reached) } else { &**view });
     match (word.as_slice(), args.len()) {
-        (b"info", 2) => out.verbatim(&info(view, Coverage::of(whole))),
+        (b"info", 2) => {
+            let members = &view.topology.members;
+            let live_count = members.iter().filter(|member| is_live(view, member.id)).count();
+            out.verbatim(&info(whole, members.len(), live_count))
+        }
         (b"myid", 2) => out.bulk(node_id(view, view.me).as_bytes()),
         (b"myshardid", 2) => out.bulk(node_id(view, view.me).as_bytes()),
         (b"nodes", 2) => out.verbatim(&nodes(view)),
@@ -64,7 +68,11 @@ pub fn cluster(
             lines.iter().for_each(|line| out.bulk(line.as_bytes()));
         }
         (b"count-failure-reports", 3) => out.integer(0),
-        (b"keyslot" | b"info" | b"myid" | b"nodes" | b"slots" | b"shards" | b"countkeysinslot" | b"getkeysinslot", _) => {
+        (
+            b"keyslot" | b"info" | b"myid" | b"nodes" | b"slots" | b"shards" | b"countkeysinslot"
+            | b"getkeysinslot",
+            _,
+        ) => {
             return Err(arity_of(spec, &String::from_utf8_lossy(&word)));
         }
         (
@@ -104,22 +112,28 @@ pub fn new_lineage(random: u64) -> u64 {
 
 /// Forty hexadecimal digits, as clients expect them.
 fn node_id(view: &View, member: MemberId) -> String {
+    id_of(view, member.0.into())
+}
+
+/// The id of a member, or of something else whose number is above those of all members.
+pub(super) fn id_of(view: &View, number: u32) -> String {
     let lineage = view.topology.lineage;
     if new_lineage(lineage) != lineage {
-        return format!("{lineage:016x}{:024x}", member.0);
+        return format!("{lineage:016x}{number:024x}");
     }
     // An odd factor keeps members apart.
-    let first = (lineage as u32) ^ (u32::from(member.0) + 1).wrapping_mul(0x9e37_79b1);
-    format!("{first:08x}{lineage:016x}{:016x}", member.0)
+    let first = (lineage as u32) ^ (number + 1).wrapping_mul(0x9e37_79b1);
+    format!("{first:08x}{lineage:016x}{number:016x}")
 }
 
 /// The member of that id.
 fn member_of(view: &View, id: &[u8]) -> Result<MemberId, CommandError> {
     let mut ids = view.topology.members.iter().map(|member| member.id);
-    ids.find(|member| node_id(view, *member).as_bytes() == id).ok_or_else(|| {
-        let id = String::from_utf8_lossy(&id[..id.len().min(128)]).into_owned();
-        err(format!("Unknown node {id}"))
-    })
+    ids.find(|member| node_id(view, *member).as_bytes() == id).ok_or_else(|| unknown_node(id))
+}
+
+pub(super) fn unknown_node(id: &[u8]) -> CommandError {
+    err(format!("Unknown node {}", String::from_utf8_lossy(&id[..id.len().min(128)])))
 }
 
 fn is_live(view: &View, id: MemberId) -> bool {
@@ -148,14 +162,14 @@ fn ranges(view: &View) -> Vec<Range> {
     ranges
 }
 
-fn host_port(address: &str) -> (&str, u16) {
+pub(super) fn host_port(address: &str) -> (&str, u16) {
     let (host, port) = address.rsplit_once(':').unwrap_or((address, "0"));
     (host.trim_start_matches('[').trim_end_matches(']'), port.parse().unwrap_or(0))
 }
 
-fn info(view: &View, Coverage { served_count, is_ok }: Coverage) -> String {
-    let topology = &view.topology;
-    let live = topology.members.iter().filter(|member| is_live(view, member.id)).count();
+/// `CLUSTER INFO` of a port that shows so many nodes, and so many masters that serve.
+pub(super) fn info(view: &ClusterView, node_count: usize, master_count: usize) -> String {
+    let (topology, Coverage { served_count, is_ok }) = (&view.topology, Coverage::of(view));
     let mut text = String::new();
     let mut line = |name: &str, value: &dyn std::fmt::Display| {
         let _ = write!(text, "{name}:{value}\r\n");
@@ -165,8 +179,8 @@ fn info(view: &View, Coverage { served_count, is_ok }: Coverage) -> String {
     line("cluster_slots_ok", &served_count);
     line("cluster_slots_pfail", &0);
     line("cluster_slots_fail", &(SLOT_COUNT - served_count));
-    line("cluster_known_nodes", &topology.members.len());
-    line("cluster_size", &live);
+    line("cluster_known_nodes", &node_count);
+    line("cluster_size", &master_count);
     line("cluster_current_epoch", &topology.epoch.0);
     line("cluster_my_epoch", &topology.epoch.0);
     text

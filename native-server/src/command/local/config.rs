@@ -46,10 +46,9 @@ pub(super) fn maxmemory(keyspace: KeyspaceId, node: &dyn NodeFacts) -> (u64, &'s
     (limits.bytes_max, policy)
 }
 
-fn settings(keyspace: KeyspaceId, node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
-    let settings = node.settings();
-    let port = settings.listen.rsplit(':').next().unwrap_or("0").to_owned();
-    let host = settings.listen.rsplit_once(':').map_or("", |(host, _)| host).to_owned();
+fn settings(session: &Session, node: &dyn NodeFacts) -> Vec<(&'static str, String)> {
+    let (settings, is_cluster_client) = (node.settings(), session.cluster.is_some());
+    let (host, port) = settings.address_for(session.role());
     let view = node.view();
     let keyspaces = view.as_ref().map_or(&[][..], |view| &view.topology.keyspaces);
     let databases = keyspaces.last().map_or(Keyspace::STRONG, |last| last.id).0 + 1;
@@ -61,20 +60,20 @@ fn settings(keyspace: KeyspaceId, node: &dyn NodeFacts) -> Vec<(&'static str, St
     let tuned = settings.tuning.get();
     let encodings = ENCODING_SETTINGS.iter().zip(tuned.encodings);
     let encodings = encodings.map(|((name, default), value)| (*name, value.unwrap_or(*default).to_string()));
-    let (bytes_max, policy) = maxmemory(keyspace, node);
+    let (bytes_max, policy) = maxmemory(session.keyspace, node);
     let own = [
         ("appendfsync", fsync.into()),
         ("appendonly", "yes".into()),
-        ("bind", host),
-        ("cluster-enabled", if node.is_standalone() { "no" } else { "yes" }.into()),
-        ("databases", databases.to_string()),
+        ("bind", host.into()),
+        ("cluster-enabled", if node.is_standalone() && !is_cluster_client { "no" } else { "yes" }.into()),
+        ("databases", if is_cluster_client { 1 } else { databases }.to_string()),
         ("dir", settings.data_dir.clone()),
         ("loglevel", tuned.log.as_str().to_ascii_lowercase()),
         ("maxclients", tuned.connections_max.to_string()),
         ("maxmemory", bytes_max.to_string()),
         ("maxmemory-policy", policy.into()),
         ("notify-keyspace-events", event_classes(view).text()),
-        ("port", port),
+        ("port", port.to_string()),
         ("proto-max-bulk-len", crate::host::resp::Limits::default().bulk_bytes_max.to_string()),
         ("request-time", tuned.request_time_ms.to_string()),
         ("requirepass", if settings.access.is_open() { "" } else { "(hidden)" }.into()),
@@ -104,7 +103,7 @@ pub fn config(
             return Err(err(format!("not done: CONFIG GET takes at most {PATTERN_COUNT_MAX} patterns")));
         }
         let (mut found, mut matching, mut wanted) =
-            (settings(session.keyspace, node), Matching::default(), BTreeSet::new());
+            (settings(session, node), Matching::default(), BTreeSet::new());
         for pattern in args.from(2).iter() {
             let names = found.iter().map(|(name, _)| *name);
             wanted.extend(matching.filter(&pattern.to_ascii_lowercase(), names, |name| name.as_bytes())?);
@@ -116,7 +115,7 @@ pub fn config(
             out.bulk(value.as_bytes());
         }
     } else if is(args.get(1), "set") && args.len() > 3 && args.len().is_multiple_of(2) {
-        set(args, session.keyspace, node)?;
+        set(args, session, node)?;
         // These are names of settings, and their values.
         let words: Vec<String> = args.from(2).iter().map(|word| word.escape_ascii().to_string()).collect();
         session.info.actor().log_at_any_level(format_args!("ran CONFIG SET {}", words.join(" ")));
@@ -135,8 +134,8 @@ pub fn config(
 }
 
 /// `CONFIG SET`: changes all settings that it names, or none. A fixed setting can be set to the value that it has.
-fn set(args: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> Result<(), CommandError> {
-    let (known, tuning) = (settings(keyspace, node), &node.settings().tuning);
+fn set(args: Args<'_>, session: &Session, node: &dyn NodeFacts) -> Result<(), CommandError> {
+    let (known, tuning) = (settings(session, node), &node.settings().tuning);
     tuning.change(|tuned: &mut Tunables| {
         for at in (2..args.len()).step_by(2) {
             let name = String::from_utf8_lossy(args.get(at)).to_ascii_lowercase();

@@ -23,13 +23,19 @@ fn refusal(entry: &Description) -> Option<&'static str> {
     entry.refusal.or(entry.tips.contains(&REFUSED).then_some("not supported"))
 }
 
-/// `COMMAND` and its kin: the table as Redis describes its own.
-pub fn command(spec: &'static Spec, args: Args<'_>, out: &mut Replies<'_>) -> Result<(), CommandError> {
+/// `COMMAND` and its kin: the table as Redis describes its own. Only clients of Redis Cluster are told to send a
+/// command to several nodes.
+pub fn command(
+    spec: &'static Spec,
+    args: Args<'_>,
+    has_policies: bool,
+    out: &mut Replies<'_>,
+) -> Result<(), CommandError> {
     let word = args.get(1).to_ascii_lowercase();
     match (word.as_slice(), args.len()) {
         (_, 1) => {
             out.array(commands().count());
-            commands().for_each(|entry| describe(entry, out));
+            commands().for_each(|entry| describe(entry, has_policies, out));
         }
         (b"count", 2) => out.integer(commands().count() as i64),
         (b"info", _) => {
@@ -37,7 +43,7 @@ pub fn command(spec: &'static Spec, args: Args<'_>, out: &mut Replies<'_>) -> Re
             out.array(found.len());
             for entry in found {
                 match entry {
-                    Some(entry) => describe(entry, out),
+                    Some(entry) => describe(entry, has_policies, out),
                     None => out.null(),
                 }
             }
@@ -111,7 +117,7 @@ fn simple_set(before: &str, words: &[&str], out: &mut Replies<'_>) {
     words.iter().for_each(|word| out.simple(&format!("{before}{word}")));
 }
 
-fn describe(known: &Description, out: &mut Replies<'_>) {
+fn describe(known: &Description, has_policies: bool, out: &mut Replies<'_>) {
     out.array(10);
     out.bulk(known.name.as_bytes());
     out.integer(i64::from(known.arity));
@@ -120,13 +126,13 @@ fn describe(known: &Description, out: &mut Replies<'_>) {
     simple_set("@", &known.categories, out);
     let is_refused = refusal(known).is_some();
     let tips = known.tips.iter().filter(|tip| **tip != REFUSED).chain(is_refused.then_some(&REFUSED));
-    let tips: Vec<_> = tips.collect();
+    let tips: Vec<_> = tips.filter(|tip| has_policies || !tip.contains("_policy:")).collect();
     out.set(tips.len());
     tips.iter().for_each(|tip| out.bulk(tip.as_bytes()));
     out.set(known.specs.len());
     known.specs.iter().for_each(|spec| describe_keys(spec, out));
     out.set(subcommands_of(known.name).count());
-    subcommands_of(known.name).for_each(|entry| describe(entry, out));
+    subcommands_of(known.name).for_each(|entry| describe(entry, has_policies, out));
 }
 
 fn describe_keys(spec: &KeySpec, out: &mut Replies<'_>) {

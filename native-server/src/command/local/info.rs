@@ -6,10 +6,12 @@ use super::config::maxmemory;
 use crate::command::arguments::is;
 use crate::command::node::{CommandStats, NodeFacts};
 use crate::command::process::{cpu_seconds, machine_bytes, resident_bytes, resident_bytes_peak};
+use crate::command::session::Session;
 use crate::command::table::Row;
 use crate::host::resp::Args;
 use crate::shared::pubsub::Topic;
 use kvorum_core::base::KeyspaceId;
+use kvorum_core::command::Role;
 use kvorum_core::data::KeyCount;
 use std::fmt::Write;
 
@@ -35,9 +37,10 @@ pub fn is_section_wanted(section: &str, wanted: Args<'_>) -> bool {
     has(section) || has("all") || has("everything") || (is_default && (wanted.is_empty() || has("default")))
 }
 
-/// The text of `INFO`, for the named sections or for all, to a client in `keyspace`.
-pub fn info(wanted: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> String {
-    let server = ServerInfo::new(node.settings(), node.view().map(|view| &**view), keyspace);
+/// The text of `INFO`, for the named sections or for all, as the client of that session gets it.
+pub fn info(wanted: Args<'_>, session: &Session, node: &dyn NodeFacts) -> String {
+    let server = ServerInfo::new(node.settings(), node.view().map(|view| &**view), session.keyspace);
+    let server = session.role().map_or(server, |role| server.at(role, node.settings()));
     let is_cluster = server.is_cluster;
     let mut text = String::new();
     for section in SECTIONS {
@@ -47,7 +50,7 @@ pub fn info(wanted: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> Str
             }
             match *section {
                 "server" => text.push_str(&server.text()),
-                _ => write_section(section, keyspace, is_cluster, node, &mut text),
+                _ => write_section(section, session, is_cluster, node, &mut text),
             }
         }
     }
@@ -56,7 +59,7 @@ pub fn info(wanted: Args<'_>, keyspace: KeyspaceId, node: &dyn NodeFacts) -> Str
 
 fn write_section(
     section: &str,
-    keyspace: KeyspaceId,
+    session: &Session,
     is_cluster: bool,
     node: &dyn NodeFacts,
     text: &mut String,
@@ -88,7 +91,7 @@ fn write_section(
             let total = machine_bytes().unwrap_or(0);
             line("total_system_memory", &total);
             line("total_system_memory_human", &format_args!("{:.2}G", total as f64 / (1u64 << 30) as f64));
-            let (bytes_max, policy) = maxmemory(keyspace, node);
+            let (bytes_max, policy) = maxmemory(session.keyspace, node);
             line("maxmemory", &bytes_max);
             line("maxmemory_policy", &policy);
             let usage = settings.budget.usage();
@@ -143,8 +146,21 @@ fn write_section(
             }
         }
         "replication" => {
-            line("role", &"master");
-            line("connected_slaves", &0);
+            line("role", &if session.role() == Some(Role::Replica) { "slave" } else { "master" });
+            let (host, port) = settings.address_for(Some(Role::Master));
+            let host = host.trim_matches(['[', ']']);
+            if session.role() == Some(Role::Replica) {
+                line("master_host", &host);
+                line("master_port", &port);
+                line("master_link_status", &"up");
+                line("master_last_io_seconds_ago", &0);
+                line("master_sync_in_progress", &0);
+                line("slave_repl_offset", &0);
+            }
+            line("connected_slaves", &u8::from(session.role() == Some(Role::Master)));
+            if session.role() == Some(Role::Master) {
+                line("slave0", &format_args!("ip={host},port={},state=online,offset=0,lag=0", port + 1));
+            }
             line("master_failover_state", &"no-failover");
             line("master_repl_offset", &0);
         }
@@ -177,7 +193,9 @@ fn write_section(
         "cluster" => line("cluster_enabled", &u8::from(is_cluster)),
         "keyspace" => {
             let mut keyspaces = load.keyspaces;
-            if let Some(view) = node.view() {
+            if session.cluster.is_some() {
+                keyspaces = [(session.keyspace, load.own_slots)].into();
+            } else if let Some(view) = node.view() {
                 settings.members.add_keyspaces(view, &mut keyspaces);
             }
             for (KeyspaceId(id), KeyCount { keys, expiring, expiring_ms, .. }) in &keyspaces {

@@ -2,6 +2,7 @@
 
 use crate::command::node::NodeSettings;
 use kvorum_core::base::KeyspaceId;
+use kvorum_core::command::Role;
 use kvorum_core::ring::ClusterView;
 use std::time::Instant;
 
@@ -15,6 +16,7 @@ pub struct ServerInfo {
     pub is_cluster: bool,
     lineage: u64,
     store: u64,
+    is_replica: bool,
     port: u16,
     since: Instant,
 }
@@ -29,9 +31,16 @@ impl ServerInfo {
             is_cluster: keyspace == KeyspaceId(0) && !is_standalone,
             lineage: view.map_or(0, |view| view.topology.lineage),
             store: settings.store(),
-            port: settings.listen.rsplit(':').next().and_then(|port| port.parse().ok()).unwrap_or(0),
+            is_replica: false,
+            port: settings.address_for(None).1,
             since: settings.since,
         }
+    }
+
+    /// The same for a client of Redis Cluster.
+    pub fn at(self, role: Role, settings: &NodeSettings) -> ServerInfo {
+        let port = settings.address_for(Some(role)).1;
+        ServerInfo { is_cluster: true, is_replica: role == Role::Replica, port, ..self }
     }
 
     /// The section with its title.
@@ -47,7 +56,7 @@ impl ServerInfo {
         line("arch_bits", &usize::BITS);
         line("multiplexing_api", &"epoll");
         line("process_id", &std::process::id());
-        line("run_id", &format_args!("{:040x}", self.store));
+        line("run_id", &format_args!("{:024x}{:016x}", u8::from(self.is_replica), self.store));
         line("tcp_port", &self.port);
         line("uptime_in_seconds", &self.since.elapsed().as_secs());
         line("uptime_in_days", &(self.since.elapsed().as_secs() / 86_400));

@@ -42,6 +42,8 @@ const ONLY_COMPILES: u8 = 8;
 const HAS_PROTOCOL_6: u8 = 16;
 /// With [`ONLY_COMPILES`]: the client's node has kept the script.
 const IS_LOADED: u8 = 32;
+/// Only behind the gate of protocol 7.
+const CATCHES_OTHER_KEYS: u8 = 64;
 
 /// What a call of a script says beside its keys. On the wire: add, never change.
 #[derive(Debug)]
@@ -50,6 +52,8 @@ pub struct Invocation<'a> {
     pub script: &'a Script,
     /// It was declared read-only.
     pub is_read_only: bool,
+    /// It may catch the error for a key of another slot, and go on. Otherwise it fails, and writes nothing.
+    pub catches_other_keys: bool,
     /// That of its client.
     pub protocol: Protocol,
     /// The name of the user whose rights its commands need, unless that has all.
@@ -63,6 +67,7 @@ impl Invocation<'_> {
         let flags = flag(self.is_read_only, IS_READ_ONLY)
             | flag(self.protocol == Protocol::V3, SPEAKS_RESP3)
             | HAS_PROTOCOL_6
+            | flag(self.catches_other_keys, CATCHES_OTHER_KEYS)
             | flag(self.user.is_some(), IS_RESTRICTED);
         let head = [&[flags], self.user.unwrap_or_default().as_bytes()].concat();
         let words = [head.into()].into_iter().chain(arguments.iter().map(Bytes::copy_from_slice));
@@ -140,7 +145,12 @@ impl Lua<'_> {
             Intent::CheckRights => commands.check_rights(words),
         });
         let answer = commands.stop.map_or(answer, Err)?;
-        if commands.has_used_other_key { refused(UNDECLARED) } else { Ok((answer, true)) }
+        if commands.has_used_other_key && flags & CATCHES_OTHER_KEYS == 0 {
+            return refused(UNDECLARED);
+        }
+        // A script that has not got over such a key is half done.
+        let is_kept = !(commands.has_used_other_key && matches!(answer, Value::Error(_)));
+        Ok((answer, is_kept))
     }
 }
 

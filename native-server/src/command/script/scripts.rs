@@ -24,11 +24,21 @@ pub struct Script {
     pub text: Bytes,
 }
 
+/// What the first line of a script says.
+#[derive(Debug, Default)]
+pub struct Flags {
+    /// `no-writes`.
+    pub is_read_only: bool,
+    /// `no-cluster`.
+    pub refuses_cluster: bool,
+}
+
 impl Script {
-    /// Whether its first line says that it writes nothing. `Err`: that line is not understood.
-    pub fn is_read_only(&self) -> Result<bool, CommandError> {
+    /// Reads its first line. `Err`: that line is not understood.
+    pub fn flags(&self) -> Result<Flags, CommandError> {
+        let mut found = Flags::default();
         if !self.text.starts_with(b"#!") {
-            return Ok(false);
+            return Ok(found);
         }
         let line = self.text.split(|byte| *byte == b'\n').next().unwrap_or_default();
         let line = String::from_utf8_lossy(line);
@@ -36,7 +46,6 @@ impl Script {
         if let Some(engine) = words.next().filter(|engine| *engine != "#!lua") {
             return Err(err(format!("Unexpected engine in script shebang: {engine}")));
         }
-        let mut is_read_only = false;
         for word in words {
             if word.starts_with("name=") {
                 continue;
@@ -46,13 +55,14 @@ impl Script {
             };
             for flag in flags.split(',').filter(|flag| !flag.is_empty()) {
                 match flag {
-                    "no-writes" => is_read_only = true,
-                    "allow-oom" | "allow-stale" | "no-cluster" | "allow-cross-slot-keys" => {}
+                    "no-writes" => found.is_read_only = true,
+                    "no-cluster" => found.refuses_cluster = true,
+                    "allow-oom" | "allow-stale" | "allow-cross-slot-keys" => {}
                     _ => return Err(err(format!("Unexpected flag in script shebang: {flag}"))),
                 }
             }
         }
-        Ok(is_read_only)
+        Ok(found)
     }
     /// The text without a first line that names the engine.
     pub fn code(&self) -> &[u8] {

@@ -164,7 +164,9 @@ impl Dispatcher {
 
     fn command(&mut self, cx: &mut Context<'_>, connection: &mut Connection, args: Args<'_>) {
         self.command_count += 1;
-        if let Some((command, op, answer)) = plan_plain(args, &connection.client.session) {
+        if let Some((command, op, answer)) =
+            plan_plain(args, &mut connection.client.session, cx.view.as_deref())
+        {
             bump(&cx.counters.commands[command.index()].received, 1);
             connection.client.latest_row = Some(command.into());
             connection.client.latest.set(Some(command), args);

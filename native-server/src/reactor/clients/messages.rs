@@ -1,10 +1,12 @@
 //! Moves the messages of a subscriber from its inbox to its connection, as far as the clients' budget has room.
 
 use super::connection::Connection;
-use crate::command::encode_delivery;
+use crate::command::{encode_delivery, leave_shard_channel};
 use crate::reactor::context::Context;
 use crate::reactor::flow::WorkList;
+use crate::shared::pubsub::Topic;
 use crate::shared::recipient::Loss;
+use kvorum_core::ring::{SlotMap, slot_of};
 
 /// Lists the connection in `dirty` if it has to be flushed. Also disconnects a subscriber that may have missed a message.
 pub fn deliver(cx: &Context<'_>, connection: &mut Connection, dirty: &mut WorkList) {
@@ -43,7 +45,31 @@ pub fn deliver(cx: &Context<'_>, connection: &mut Connection, dirty: &mut WorkLi
     dirty.add(connection.place());
 }
 
-/// The same for the lines of `MONITOR`.
+/// Ends a cluster client's subscriptions of the shard channels for which it would be redirected now.
+#[cold]
+pub fn end_moved_channels(
+    cx: &Context<'_>,
+    connection: &mut Connection,
+    map: &SlotMap,
+    dirty: &mut WorkList,
+) {
+    let Some(all) = connection.client.session.subscriptions().filter(|all| !all.is_undecided()) else {
+        return;
+    };
+    let moved = all.names(Topic::Shard).iter().filter(|name| map.redirection(slot_of(name)).is_some());
+    let moved: Vec<_> = moved.cloned().collect();
+    if !moved.is_empty() {
+        deliver(cx, connection, dirty);
+        dirty.add(connection.place());
+    }
+    let session = &mut connection.client.session;
+    for name in moved {
+        let answers = &mut connection.commands.answers;
+        answers.push_message(session.protocol, 0, |out| leave_shard_channel(&name, session, out));
+    }
+}
+
+/// [`deliver`] for the lines of `MONITOR`.
 #[cold]
 fn deliver_lines(cx: &Context<'_>, connection: &mut Connection, dirty: &mut WorkList) {
     let next_bytes = |connection: &Connection| connection.client.session.monitor.as_ref()?.lines.next_bytes();

@@ -33,6 +33,7 @@ use dispatch::{Dispatcher, Mode};
 use kvorum_core::base::{Micros, Now};
 use kvorum_core::command::{Pause, Route, RunningTask, large_bytes};
 use kvorum_core::data::{Presence, Reply};
+use kvorum_core::ring::SlotMap;
 use loading::EarlyClients;
 use mio::Interest;
 use stalls::Stalls;
@@ -59,6 +60,8 @@ pub struct Clients {
     users_epoch: u64,
     /// That of the certificates by which the connections were last checked.
     certificates_version: u64,
+    /// The map that the cluster clients were last compared with.
+    slot_map: Option<Arc<SlotMap>>,
 }
 
 impl Clients {
@@ -349,10 +352,11 @@ impl Clients {
         }
     }
 
-    /// Closes each connection when its commands in flight are answered. Blocking commands end at once.
+    /// Closes the chosen connections when their commands in flight are answered. Blocking commands end at once.
     #[cold]
-    pub fn close_all(&mut self, cx: &mut Context<'_>) {
-        for (place, connection) in &mut self.connections {
+    pub fn close_if(&mut self, cx: &mut Context<'_>, is_chosen: impl Fn(&Session) -> bool) {
+        for (place, connection) in self.connections.iter_mut().filter(|(_, it)| is_chosen(&it.client.session))
+        {
             connection.close();
             self.dispatcher.dirty.add(place as u32);
             cx.out
@@ -441,6 +445,23 @@ impl Clients {
                 cx.out
                     .tasks
                     .push_back(TaskEvent::Interrupt { connection: place as u32, why: Interruption::Close });
+            }
+        }
+    }
+
+    /// If the map of slots has changed, sends the cluster clients away that wait here for what has moved.
+    pub fn follow_slots(&mut self, cx: &mut Context<'_>) {
+        let Some(map) = cx.view.as_ref().and_then(|view| view.slot_map.clone()) else { return };
+        if self.slot_map.replace(map.clone()).is_some_and(|before| Arc::ptr_eq(&before, &map)) {
+            return;
+        }
+        for (place, connection) in
+            self.connections.iter_mut().filter(|(_, it)| it.client.session.cluster.is_some())
+        {
+            messages::end_moved_channels(cx, connection, &map, &mut self.dispatcher.dirty);
+            if connection.client.session.redirects_waiters(cx.view.as_deref()) {
+                let why = Interruption::Drained;
+                cx.out.tasks.push_back(TaskEvent::Interrupt { connection: place as u32, why });
             }
         }
     }

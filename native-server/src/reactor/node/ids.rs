@@ -89,18 +89,31 @@ pub enum Source {
 /// A listening socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Port {
+    /// The ordinary port.
     Clients,
     /// Clients whose connections are not encrypted, though others are.
     Plain,
+    /// Other nodes.
     Peers,
+    /// Clients that look for a node.
     Sentinel,
+    /// Clients of Redis Cluster.
+    Master,
+    /// The same, at the port after that one.
+    Replica,
+}
+
+impl Port {
+    /// All of them, by their number.
+    pub const ALL: [Port; 6] =
+        [Port::Clients, Port::Plain, Port::Peers, Port::Sentinel, Port::Master, Port::Replica];
 }
 
 impl Source {
     pub const fn token(self) -> Token {
         Token(match self {
             Source::Listener(port) => (port as usize) << 2,
-            Source::Waker => 4 << 2,
+            Source::Waker => Port::ALL.len() << 2,
             Source::Client(place) => (place as usize) << 2 | 1,
             Source::Link(purpose, place) => place << 3 | (purpose as usize) << 2 | 2,
             Source::Inbound(place) => place << 2 | 3,
@@ -113,11 +126,7 @@ impl Source {
             (2, place) if place & 1 == 0 => Source::Link(Purpose::Messages, place >> 1),
             (2, place) => Source::Link(Purpose::Bulk, place >> 1),
             (3, place) => Source::Inbound(place),
-            (_, 0) => Source::Listener(Port::Clients),
-            (_, 1) => Source::Listener(Port::Plain),
-            (_, 2) => Source::Listener(Port::Peers),
-            (_, 3) => Source::Listener(Port::Sentinel),
-            _ => Source::Waker,
+            (_, number) => Port::ALL.get(number).map_or(Source::Waker, |port| Source::Listener(*port)),
         }
     }
 }

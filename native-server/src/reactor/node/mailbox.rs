@@ -1,5 +1,6 @@
 //! The mailbox of a data thread, through which all other threads send it work. Sending wakes the thread.
 
+use super::ids::Port;
 use super::transit::LargeReply;
 use crate::command::{AdminCall, AdminCallDone, Interruption};
 use crate::host::stream::Stream;
@@ -60,10 +61,8 @@ pub enum Mail {
     LargeReply(LargeReply),
     /// The budget has given room to the connection at this place.
     Room(u32),
-    /// A client has come, and may have waited.
-    Client(Stream, SocketAddr, Option<Pause>),
-    /// A new connection to the Sentinel port.
-    SentinelClient(Stream, SocketAddr),
+    /// A client has come through that port, and may have waited.
+    Client(Port, Stream, SocketAddr, Option<Pause>),
     /// A console of the admin port, which has logged in there.
     ConsoleClient {
         /// Leads to the admin thread.

@@ -12,6 +12,7 @@ use super::transit::Transit;
 use crate::command::{ClientInfo, CommandStats, HotKeys, NodeSettings, Row};
 use crate::host::clock::Clock;
 use crate::peer::{AddressBook, Greeting, Reach};
+use crate::shared::feed::event_classes;
 use crate::shared::member_states::KeyCounts;
 use crate::shared::recipient::Address;
 use kvorum_core::data::{Counters, Standing, Throttle};
@@ -39,10 +40,12 @@ pub trait Events: Send + Sync {
 pub enum Stage {
     /// It serves.
     Running = 0,
+    /// It has left the cluster, and only tells clients of Redis Cluster where to go.
+    Redirecting = 1,
     /// It accepts nothing new and finishes what is in flight.
-    Stopping = 1,
+    Stopping = 2,
     /// It leaves at once.
-    Now = 2,
+    Now = 3,
 }
 
 /// What all threads of a node see.
@@ -219,6 +222,11 @@ impl Shared {
         let before = self.view.write().unwrap_or_else(PoisonError::into_inner).replace(view.clone());
         if let Some(before) = before {
             super::member_log::log_changes(&before.topology, &view.topology);
+            let generation = |view: &ClusterView| view.slot_map.as_ref().map(|map| map.generation());
+            if generation(&before) != generation(&view) {
+                let has_events = event_classes(Some(&view)).is_on();
+                self.settings.channels.on_own_slots_changed(has_events, &mut |client| self.wake(client));
+            }
         }
         self.tell_threads();
     }
@@ -252,7 +260,8 @@ impl Shared {
     pub fn stage(&self) -> Stage {
         match self.stage.load(Ordering::Acquire) {
             0 => Stage::Running,
-            1 => Stage::Stopping,
+            1 => Stage::Redirecting,
+            2 => Stage::Stopping,
             _ => Stage::Now,
         }
     }
@@ -264,7 +273,7 @@ impl Shared {
     /// Stops because the node has handed over all that it held, and is no member any more.
     pub fn leave(&self) {
         self.has_left.store(true, Ordering::Release);
-        self.stop(Stage::Stopping);
+        self.stop(if self.settings.listen_cluster.is_some() { Stage::Redirecting } else { Stage::Stopping });
     }
     /// Whether that is so.
     pub fn has_left(&self) -> bool {

@@ -169,7 +169,9 @@ impl StateSender {
         subscribers: Vec<StateUpdate>,
     ) -> Vec<StateUpdate> {
         let mut updates = vec![StateUpdate::Sentinel(self.sentinel.clone())];
-        updates.extend(Scripts::of_process().loaded_texts(SCRIPT_BYTES_MAX).into_iter().map(StateUpdate::Script));
+        updates.extend(
+            Scripts::of_process().loaded_texts(SCRIPT_BYTES_MAX).into_iter().map(StateUpdate::Script),
+        );
         if is_one_server(view) {
             updates.push(StateUpdate::Keyspaces(self.told_keyspaces(now)));
             updates.extend(subscribers);

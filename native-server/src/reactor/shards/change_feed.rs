@@ -5,7 +5,9 @@ use crate::shared::feed::event_classes;
 use crate::shared::pubsub::Publication;
 use crate::shared::recipient::Address;
 use bytes::Bytes;
+use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::Feed;
+use kvorum_core::ring::slot_of;
 use kvorum_core::value::Change;
 use std::sync::atomic::Ordering;
 
@@ -29,6 +31,11 @@ pub fn on_feed(cx: &Context<'_>, shard: usize, feed: Feed) -> Vec<Address> {
             }
         }
         Feed::Changes(keyspace, bytes) => {
+            // The thread's own view may be older than the one by which listeners were last disconnected.
+            let view = cx.shared.settings.listen_cluster.as_ref().and_then(|_| cx.shared.view());
+            let map =
+                view.as_ref().and_then(|view| view.slot_map.as_ref()).filter(|_| keyspace == KeyspaceId(0));
+            let is_own = |key: &[u8]| map.is_some_and(|map| map.has_slot(slot_of(key)));
             let mut keys = Vec::new();
             for change in Change::all_in(&bytes) {
                 match change {
@@ -42,13 +49,13 @@ pub fn on_feed(cx: &Context<'_>, shard: usize, feed: Feed) -> Vec<Address> {
                             let channel =
                                 [format!("__{kind}@{}__:", keyspace.0).as_bytes(), subject].concat().into();
                             let payload = Bytes::copy_from_slice(payload);
-                            channels
-                                .publish(&Publication { is_sharded: false, channel, payload }, &mut *wake);
+                            let event = Publication { is_sharded: false, channel, payload };
+                            channels.publish_event(&event, is_own(key), &mut *wake);
                         }
                     }
                 }
             }
-            channels.trackers.on_changes(&keys, wake);
+            channels.trackers.on_changes(&keys, is_own, wake);
         }
     }
     woken

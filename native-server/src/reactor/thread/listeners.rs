@@ -18,24 +18,20 @@ const RETRY_AFTER: Micros = Micros::from_millis(100);
 #[derive(Default)]
 pub struct Listeners {
     /// By [`Port`].
-    sockets: [Option<TcpListener>; 4],
+    sockets: [Option<TcpListener>; Port::ALL.len()],
     next_thread: usize,
     /// Set after a failed accept, because no further event reports the connections that still wait.
     retry_at: Option<Micros>,
 }
 
 impl Listeners {
-    /// Registers the ports for clients. On `plain` connections are not encrypted, though others are.
+    /// Registers the ports for clients.
     pub fn of_clients(
         registry: &Registry,
-        clients: net::TcpListener,
-        plain: Option<net::TcpListener>,
-        sentinel: Option<net::TcpListener>,
+        sockets: impl IntoIterator<Item = (Port, net::TcpListener)>,
     ) -> io::Result<Listeners> {
         let mut listeners = Listeners::default();
-        listeners.add(registry, Port::Clients, clients)?;
-        plain.map_or(Ok(()), |plain| listeners.add(registry, Port::Plain, plain))?;
-        sentinel.map_or(Ok(()), |sentinel| listeners.add(registry, Port::Sentinel, sentinel))?;
+        sockets.into_iter().try_for_each(|(port, socket)| listeners.add(registry, port, socket))?;
         Ok(listeners)
     }
 
@@ -67,14 +63,13 @@ impl Listeners {
                 }
             };
             let tls = match port {
-                Port::Clients | Port::Sentinel => certificates.of_client(),
+                Port::Clients | Port::Sentinel | Port::Master | Port::Replica => certificates.of_client(),
                 Port::Plain => Ok(None),
                 Port::Peers => certificates.of_node(),
             };
             let mail = match tls {
                 Ok(tls) if port == Port::Peers => Mail::Peer(Stream::new(tcp, tls), address),
-                Ok(tls) if port == Port::Sentinel => Mail::SentinelClient(Stream::new(tcp, tls), address),
-                Ok(tls) => Mail::Client(Stream::new(tcp, tls), address, cx.polls.pause()),
+                Ok(tls) => Mail::Client(port, Stream::new(tcp, tls), address, cx.polls.pause()),
                 Err(error) => {
                     tracing::warn!("{who} {address} refused: {error}");
                     continue;
@@ -86,6 +81,13 @@ impl Listeners {
                 return Some(mail);
             }
             cx.shared.mailboxes[thread].send(mail);
+        }
+    }
+
+    /// Closes the ports for clients that cannot be redirected, so that those try another node.
+    pub(super) fn close_ordinary(&mut self) {
+        for port in [Port::Clients, Port::Plain, Port::Sentinel] {
+            self.sockets[port as usize] = None;
         }
     }
 

@@ -25,7 +25,7 @@ use crate::peer::Greeting;
 use control_driver::ControlDriver;
 use failover::Failover;
 use kvorum_core::base::{MemberId, Micros};
-use kvorum_core::command::SLEEP_MAX;
+use kvorum_core::command::{ClusterClient, Role, SLEEP_MAX};
 use kvorum_core::data::{Input, Presence, Reply, RequestId};
 use kvorum_core::message::PeerMessage;
 use kvorum_core::node::Wanted;
@@ -38,6 +38,8 @@ use std::time::Duration;
 
 /// How long requests in flight may take to end when the node stops.
 const STOP_TIMEOUT: Micros = Micros::from_secs(2);
+/// How long a node that has left the cluster goes on redirecting, so that clients of Redis Cluster renew their maps.
+const REDIRECT_TIME: Micros = Micros::from_secs(5);
 /// How long a connection that has not logged in keeps its place, and how often that is checked.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
 const LOGIN_CHECK_EVERY: Micros = Micros::from_secs(1);
@@ -72,6 +74,7 @@ pub struct DataThread<'a> {
     /// When the rate of commands is next sampled, on thread 0.
     sample_at: Micros,
     login_check_at: Micros,
+    redirecting_since: Option<Micros>,
     stopping_since: Option<Micros>,
     /// It counts in `Shared::done_thread_count`.
     is_done: bool,
@@ -119,6 +122,7 @@ impl<'a> DataThread<'a> {
             mails: Vec::new(),
             sample_at: Micros(0),
             login_check_at: Micros(0),
+            redirecting_since: None,
             stopping_since: None,
             is_done: false,
         }
@@ -207,9 +211,7 @@ impl<'a> DataThread<'a> {
     fn run_timers(&mut self) {
         let now = self.cx.now.mono;
         if self.listeners.take_retry(now) {
-            [Port::Clients, Port::Plain, Port::Peers, Port::Sentinel]
-                .into_iter()
-                .for_each(|port| self.accept(port));
+            Port::ALL.into_iter().for_each(|port| self.accept(port));
         }
         if self.login_check_at <= now {
             self.login_check_at = now + LOGIN_CHECK_EVERY;
@@ -217,11 +219,27 @@ impl<'a> DataThread<'a> {
             self.clients.close_anonymous(&self.cx, LOGIN_TIMEOUT);
         }
         if self.failover.wake(&self.cx) {
-            self.clients.close_all(&mut self.cx);
+            self.clients.close_if(&mut self.cx, |_| true);
             self.route_task_events();
+        }
+        if self.cx.shared.stage() == Stage::Redirecting {
+            self.redirect();
         }
         self.clients.run_timers(&mut self.cx);
         self.peers.wake_links(&self.cx);
+    }
+
+    /// The node has left the cluster. It keeps only the clients that it can redirect, and that wait for no message.
+    #[cold]
+    fn redirect(&mut self) {
+        self.listeners.close_ordinary();
+        self.clients.close_if(&mut self.cx, |session| {
+            session.cluster.is_none() || session.subscriptions().is_some() || session.tracking.is_some()
+        });
+        self.route_task_events();
+        if self.cx.now.mono >= *self.redirecting_since.get_or_insert(self.cx.now.mono) + REDIRECT_TIME {
+            self.cx.shared.stop(Stage::Stopping);
+        }
     }
 
     /// How long the thread may sleep.
@@ -286,12 +304,16 @@ impl<'a> DataThread<'a> {
             }
             Mail::LargeReply(mut large) => self.on_reply(large.id, large.reply.take().ok_or(large.bytes)),
             Mail::Room(place) => self.clients.on_room(cx, place),
-            Mail::Client(stream, address, paused) => {
-                self.clients.add(cx, stream, address, None, paused);
-            }
-            Mail::SentinelClient(stream, address) => {
-                if let Some(session) = self.clients.add(cx, stream, address, None, None) {
-                    session.confine_to_sentinel();
+            Mail::Client(port, stream, address, paused) => {
+                match (port, self.clients.add(cx, stream, address, None, paused)) {
+                    (Port::Sentinel, Some(session)) => session.confine_to_sentinel(),
+                    (Port::Master, Some(session)) => {
+                        session.cluster = Some(ClusterClient::new(Role::Master).into())
+                    }
+                    (Port::Replica, Some(session)) => {
+                        session.cluster = Some(ClusterClient::new(Role::Replica).into())
+                    }
+                    _ => {}
                 }
             }
             Mail::ConsoleClient { stream, address, local, login } => {
@@ -392,6 +414,8 @@ impl<'a> DataThread<'a> {
         self.cx.view_version = self.cx.shared.view_version();
         self.cx.view = self.cx.shared.view();
         self.clients.refresh_logins(&mut self.cx);
+        self.clients.follow_slots(&mut self.cx);
+        self.route_task_events();
         self.peers.on_view(&self.cx);
     }
 
@@ -448,7 +472,7 @@ impl<'a> DataThread<'a> {
 
     fn is_over(&mut self) -> bool {
         match self.cx.shared.stage() {
-            Stage::Running => false,
+            Stage::Running | Stage::Redirecting => false,
             Stage::Now => true,
             // The thread has not been started, so nothing is in flight.
             Stage::Stopping if self.cx.out.shards.is_empty() => {

@@ -8,11 +8,20 @@ use alloc::{sync::Arc, vec};
 
 const MOMENT: Moment = Moment { now_ms: 0, lineage: 0 };
 
-/// Commands are separated by `;`. `exec` stands for a transaction of the command behind it.
+/// Commands are separated by `;`. `exec` stands for a transaction of the command behind it, and `unordered` in front
+/// of a task for that of a cluster client.
 fn lanes_of(scope: Scope, commands: &str) -> Lanes {
-    let caller = Caller { client: 1, keyspace: KeyspaceId(1), scope, protocol: Protocol::V2, now_ms: 0 };
+    let caller = Caller {
+        client: 1,
+        keyspace: KeyspaceId(1),
+        scope,
+        protocol: Protocol::V2,
+        now_ms: 0,
+        is_cluster_client: false,
+    };
     let (mut lanes, mut multi) = (Lanes::default(), Multi::default());
     for (sequence, line) in (0..).zip(commands.split("; ")) {
+        let (is_unordered, line) = line.strip_prefix("unordered ").map_or((false, line), |rest| (true, rest));
         let words: Vec<&[u8]> = line.split(' ').map(str::as_bytes).collect();
         let call = |at: usize| Arc::new(Call::of(line.split(' ').nth(at).unwrap(), &words[at + 1..]));
         let args = OwnedArgs::of_words(words.iter().copied());
@@ -25,11 +34,11 @@ fn lanes_of(scope: Scope, commands: &str) -> Lanes {
             }
             _ => route(call(0), true, caller),
         };
-        let work = match routed.unwrap() {
-            Route::Ask { op, .. } => Work::Request(op),
-            Route::Run(task) => Work::Task(task),
-        };
-        lanes.push(sequence, scope, work);
+        match routed.unwrap() {
+            Route::Ask { op, .. } => lanes.push(sequence, scope, Work::Request(op)),
+            Route::Run(task) if is_unordered => lanes.push_unordered(sequence, task),
+            Route::Run(task) => lanes.push(sequence, scope, Work::Task(task)),
+        }
     }
     lanes
 }
@@ -90,6 +99,12 @@ fn no_other_lane_is_in_flight_beside_a_barrier() {
         let rounds = rounds(Scope::Slot, &alloc::format!("get a; get b; {barrier}; get a; get b"));
         assert_eq!(rounds, [vec![vec![0], vec![1]], vec![vec![2, 3]], vec![vec![4]]], "{barrier}");
     }
+}
+
+#[test]
+fn the_tasks_of_a_cluster_client_keep_their_order_only_within_a_slot() {
+    let rounds = rounds(Scope::Slot, "unordered exec incr a; unordered mget b {b}x; get c; get a; get d");
+    assert_eq!(rounds, [vec![vec![0, 3], vec![1], vec![2]], vec![vec![4]]]);
 }
 
 #[test]

@@ -89,6 +89,7 @@ pub(super) fn plan(
     node: &mut Node<'_>,
     out: &mut Replies<'_>,
 ) -> (Option<Route>, Written) {
+    let parsed = parsed.and_then(|parsed| admit(session, (args, &parsed), node).map(|()| parsed));
     let planned = if session.multi.is_open() && !parsed.as_ref().is_ok_and(|it| it.verb().is_never_queued()) {
         let queued = parsed.and_then(|parsed| queued(session, client, (args, parsed), node));
         session.multi.push(queued, args, out).map(|()| None)
@@ -98,6 +99,20 @@ pub(super) fn plan(
     let route = planned.map_err(|error| out.error(error.code, &error.message)).ok().flatten();
     let written = if route.is_some() { Written::Nothing } else { Written::Answer };
     (route, written)
+}
+
+/// Redirects the command of a cluster client, if need be.
+fn admit(
+    session: &mut Session,
+    (args, parsed): (Args<'_>, &Parsed),
+    node: &Node<'_>,
+) -> Result<(), CommandError> {
+    let keys: Vec<&[u8]> = match parsed {
+        Parsed::Call(call) => call.keys().map(|key| &key[..]).collect(),
+        Parsed::Other(Verb::Watch | Verb::KvExplain) => args.from(1).iter().collect(),
+        Parsed::Other(_) => Vec::new(),
+    };
+    session.admit((parsed.verb(), args), keys.into_iter(), node.view.as_deref())
 }
 
 /// Checks a command that follows `MULTI`.
@@ -129,7 +144,7 @@ fn run(
     match parsed {
         Parsed::Call(call) => route(call, true, caller).map(Some),
         Parsed::Other(Verb::Exec) => {
-            let exec = session.multi.exec()?;
+            let Some(exec) = session.exec(node.view.as_deref(), out)? else { return Ok(None) };
             let task = exec
                 .into_task(caller, &mut |args, out| run(session, client, (args, parse(args)?), node, out));
             Ok(Some(Route::Run(task?)))

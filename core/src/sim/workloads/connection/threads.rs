@@ -5,7 +5,7 @@
 
 use super::{Connection, Node, Waiter, parse};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
-use crate::command::{OwnedArgs, Polls, SLEEP_MAX};
+use crate::command::{ClusterClient, InputPosition, OwnedArgs, Polls, Role, SLEEP_MAX};
 use crate::data::{Presence, Reply};
 use crate::node::Input;
 use crate::sim::cluster::Timer;
@@ -57,6 +57,7 @@ pub struct Socket {
     /// Commands that have arrived since the last poll, and those that were read and are not taken yet.
     arrived: Vec<String>,
     unparsed: VecDeque<String>,
+    read_count: u64,
     replies: Vec<(Waiter, Reply)>,
     is_hang_up_reported: bool,
 }
@@ -77,12 +78,22 @@ impl Threads {
             connection,
             arrived: Vec::new(),
             unparsed: VecDeque::new(),
+            read_count: 0,
             replies: Vec::new(),
             is_hang_up_reported: false,
         };
         self.next_client += 1;
         self.sockets.insert(self.next_client, socket);
         self.next_client
+    }
+
+    /// Connects to a node's port for clients of Redis Cluster.
+    pub fn connect_to_cluster_port(&mut self, node: NodeIndex, keyspace: KeyspaceId) -> ClientId {
+        let client = self.connect(node, keyspace);
+        let socket = self.sockets.get_mut(&client).expect("it has just connected");
+        socket.connection.client.id = client.into();
+        socket.connection.client.session.cluster = Some(ClusterClient::new(Role::Master).into());
+        client
     }
 
     /// Sends a command, whose words are separated by spaces.
@@ -250,6 +261,7 @@ impl Socket {
             self.connection.commands.on_pause(node.now, pause, !self.unparsed.is_empty());
         }
         if !self.arrived.is_empty() {
+            self.read_count += self.arrived.len() as u64;
             self.unparsed.extend(take(&mut self.arrived));
             self.connection.commands.on_read(node.now);
         }
@@ -263,6 +275,9 @@ impl Socket {
         }
         self.start_commands(node);
         self.note_fresh_requests(was_paused);
+        let planned = self.read_count - self.unparsed.len() as u64;
+        let input = InputPosition { planned, arrived: Some(self.read_count) };
+        self.connection.commands.on_flushed(&mut self.connection.client.session, input);
     }
 
     /// Goes by what has happened, and not by what the polls and the connection have made of it.

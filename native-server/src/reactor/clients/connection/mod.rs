@@ -29,7 +29,7 @@ use driver::{Client, ClientDriver};
 use input::Input;
 use intake::{ARGUMENT_BYTES, Intake};
 use kvorum_core::base::{Micros, Now};
-use kvorum_core::command::{Pause, WINDOW_BYTES};
+use kvorum_core::command::{InputPosition, Pause, WINDOW_BYTES};
 use kvorum_core::data::Presence;
 use output::Output;
 use slab::Slab;
@@ -351,6 +351,11 @@ impl Connection {
         if self.commands.answers.buffer.write_to(&mut self.client.stream).is_err() {
             self.on_socket_error();
         }
+        let input = InputPosition {
+            planned: self.intake.received - self.input.len() as u64,
+            arrived: (!self.client.stream.is_readable()).then_some(self.intake.received),
+        };
+        self.commands.on_flushed(&mut self.client.session, input);
         if matches!(self.phase, Phase::Draining { is_shut_down: false, .. })
             && self.is_flushed()
             && let Phase::Draining { is_shut_down, .. } = &mut self.phase

@@ -3,7 +3,7 @@
 use crate::command::{AdminCall, NodeSettings};
 use crate::host::clock::Clock;
 use crate::host::tuning::{Tunables, Tuning};
-use crate::reactor::{AdminCallReceiver, DataThread, Listeners, Mail, Mailbox, Shared, Stage, WAKER};
+use crate::reactor::{AdminCallReceiver, DataThread, Listeners, Mail, Mailbox, Port, Shared, Stage, WAKER};
 use crate::shared::access::Access;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -47,6 +47,7 @@ impl Node {
             )
             .into(),
             listen_plain: None,
+            listen_cluster: None,
             sentinel: None,
             peer: address.to_string(),
             data_dir: "d".into(),
@@ -68,7 +69,7 @@ impl Node {
         let mailbox = Mailbox::new(mio::Waker::new(poll.registry(), WAKER).unwrap());
         let events = Box::new(crate::admin::Hub::new(clock));
         let shared = Arc::new(Shared::new(clock, settings, vec![mailbox], sender, events));
-        let listeners = Listeners::of_clients(poll.registry(), listener, None, None).unwrap();
+        let listeners = Listeners::of_clients(poll.registry(), [(Port::Clients, listener)]).unwrap();
         let (node, me) = (shared.clone(), shared.greeting(1, address));
         std::thread::spawn(move || DataThread::new(&node, 0, poll, listeners, me).run());
         Node { shared, address, admin_calls }
