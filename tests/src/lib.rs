@@ -20,6 +20,7 @@ pub mod load;
 pub mod problems;
 pub mod wait;
 
+pub mod cluster_port;
 pub mod command_line;
 pub mod import;
 pub mod programs;

@@ -261,10 +261,16 @@ pub fn set_password(node: &mut Node, password: &str) -> String {
 
 /// Returns the addresses for the clients of three nodes, with all ports between them free.
 pub fn three_addresses() -> [SocketAddr; 3] {
+    let all: [SocketAddr; 25] = consecutive_addresses();
+    [all[0], all[10], all[20]]
+}
+
+/// Returns free addresses whose ports follow each other.
+pub fn consecutive_addresses<const COUNT: usize>() -> [SocketAddr; COUNT] {
     loop {
-        let all: Vec<SocketAddr> = (0..23).map(|_| free_address()).collect();
+        let all: [SocketAddr; COUNT] = std::array::from_fn(|_| free_address());
         if all.is_sorted_by(|one, next| one.port() + 1 == next.port()) {
-            return [all[0], all[10], all[20]];
+            return all;
         }
     }
 }

@@ -141,6 +141,7 @@ for what in "$@"; do
       python_packages .tools/queues/redis5 tests/clients/queues/requirements-redis5.txt
       npm_packages tests/clients/queues
       has sidekiq || apt ruby-sidekiq
+      [ -d /usr/share/php/Predis ] || apt php-predis
       ;;
     valkey-9) optional valkey-9 valkey-server 'valkey-server=9' ;;
     kvrocks-2) optional kvrocks-2 kvrocks 'kvrocks=2' ;;

@@ -44,6 +44,8 @@ mod batches;
 mod beyond_memory;
 mod changes;
 mod client_memory;
+mod cluster_clients;
+mod cluster_port;
 mod connections;
 mod cut_clients;
 mod large_siblings;
