@@ -3,6 +3,7 @@
 #   docker compose up --wait
 #
 # With MODE=redis the first time, the cluster is one replicated Redis: docs/start/one-redis.md.
+# With MODE=strong the first time, and always LISTEN_CLUSTER='*:7382', it is a Redis Cluster: docs/start/redis-cluster.md.
 name: kvorum
 
 x-node: &node
@@ -14,6 +15,7 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   environment:
     KVORUM_CERTS: /secrets
+    KVORUM_LISTEN_CLUSTER: ${LISTEN_CLUSTER:-}
     KVORUM_LISTEN_SENTINEL: "*:26379"
     KVORUM_PASSWORD_FILE: /secrets/password
     KVORUM_MEMORY: 256M

@@ -45,6 +45,10 @@ tls:
 plain:
   enabled: false
 
+# Clients of Redis Cluster connect to NAME:7382, and are led to each pod. It needs `mode: strong`: see docs/start/redis-cluster.md.
+cluster:
+  enabled: false
+
 # Redis Sentinels at NAME:26379, and for each pod at NAME-N.NAME-nodes.NAMESPACE.svc:26379: see docs/develop/clients.md.
 sentinel:
   enabled: false

@@ -60,6 +60,12 @@ spec:
             - { name: KVORUM_MEMORY, value: {{ include "kvorum.text" .Values.memory }} }
             # For the page behind `kubectl port-forward`, and for the Service.
             - { name: KVORUM_ADMIN_NAME, value: "localhost,{{ $name }},{{ $name }}.$(NAMESPACE).svc" }
+            {{- if (.Values.cluster).enabled }}
+            {{- if and .Release.IsInstall (ne (.Values.mode | default (.Values.env).KVORUM_MODE | toString) "strong") }}
+            {{- fail "cluster.enabled needs mode=strong, which cannot be set later" }}
+            {{- end }}
+            - { name: KVORUM_LISTEN_CLUSTER, value: "*:7382" }
+            {{- end }}
             {{- if (.Values.sentinel).enabled }}
             - { name: KVORUM_LISTEN_SENTINEL, value: "*:26379" }
             - { name: KVORUM_SENTINEL_NAME, value: {{ .Values.sentinel.name | default "mymaster" | quote }} }
@@ -78,6 +84,10 @@ spec:
             - { name: redis, containerPort: 7379 }
             - { name: admin, containerPort: 7380 }
             - { name: peer, containerPort: 7381 }
+            {{- if (.Values.cluster).enabled }}
+            - { name: cluster, containerPort: 7382 }
+            - { name: cluster-replica, containerPort: 7383 }
+            {{- end }}
             {{- if (.Values.plain).enabled }}
             - { name: plain, containerPort: 6379 }
             {{- end }}

@@ -14,6 +14,10 @@ spec:
     - { name: redis, port: 7379 }
     - { name: admin, port: 7380 }
     - { name: peer, port: 7381 }
+    {{- if (.Values.cluster).enabled }}
+    - { name: cluster, port: 7382 }
+    - { name: cluster-replica, port: 7383 }
+    {{- end }}
     {{- if (.Values.plain).enabled }}
     - { name: plain, port: 6379 }
     {{- end }}
@@ -32,6 +36,9 @@ spec:
   ports:
     - { name: redis, port: 7379 }
     - { name: admin, port: 7380 }
+    {{- if (.Values.cluster).enabled }}
+    - { name: cluster, port: 7382 }
+    {{- end }}
     {{- if (.Values.plain).enabled }}
     - { name: plain, port: 6379 }
     {{- end }}

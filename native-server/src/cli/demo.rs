@@ -31,7 +31,7 @@ pub struct DemoOptions {
     /// What the cluster is
     #[arg(long, default_value = "available")]
     mode: Mode,
-    /// Port for the clients of the first node. Its admin and peer ports follow it, and each further node adds 10
+    /// Port for the clients of the first node. Its admin, peer and cluster ports follow it, and each further node adds 10
     #[arg(long, value_name = "PORT", default_value_t = 7379, value_parser = clap::value_parser!(u16).range(1..))]
     port: u16,
     /// Folder in which the data stays for the next run [default: a temporary one, which is removed]
@@ -46,8 +46,20 @@ pub struct DemoOptions {
 enum Mode {
     /// A sharded cluster: database 0 is available, and database 1 is strong
     Available,
+    /// A sharded cluster that stands in for Redis Cluster
+    Strong,
     /// One replicated Redis with 16 databases
     Redis,
+}
+
+impl Mode {
+    fn of(status: &Status) -> Mode {
+        match status.keyspaces.first() {
+            _ if status.standalone => Mode::Redis,
+            Some(first) if first.is_strong() => Mode::Strong,
+            _ => Mode::Available,
+        }
+    }
 }
 
 /// The nodes. They stop when this is dropped.
@@ -57,7 +69,8 @@ struct Cluster {
 }
 
 pub fn run(options: &DemoOptions) -> u8 {
-    if options.port.checked_add((options.nodes - 1) * PORT_STEP + 3).is_none() {
+    let port_count = node::port_count(options.mode == Mode::Strong);
+    if options.port.checked_add((options.nodes - 1) * PORT_STEP + port_count).is_none() {
         complain(format!("--port {} leaves no room for the ports of {} nodes", options.port, options.nodes));
         return MISTAKE;
     }
@@ -92,7 +105,7 @@ fn run_in(root: &Path, options: &DemoOptions) -> Result<(), String> {
     }
     let mut cluster = Cluster::start(root, options)?;
     if let Some(status) = cluster.wait_ready()? {
-        if status.standalone != (options.mode == Mode::Redis) {
+        if Mode::of(&status) != options.mode {
             return Err(format!(
                 "{} has a cluster of the other --mode: give that, or another folder",
                 root.display()
@@ -119,9 +132,11 @@ impl Cluster {
             let flags = match (cluster.nodes.first(), options.mode) {
                 (Some(first), _) => vec![format!("--join={}", first.peer())],
                 (None, Mode::Available) => vec!["--bootstrap".into()],
+                (None, Mode::Strong) => vec!["--bootstrap".into(), "--mode=strong".into()],
                 (None, Mode::Redis) => vec!["--bootstrap".into(), "--mode=redis".into()],
             };
-            cluster.nodes.push(Node::new(root, index + 1, options.port + index * PORT_STEP, flags));
+            let port = options.port + index * PORT_STEP;
+            cluster.nodes.push(Node::new(root, index + 1, port, options.mode == Mode::Strong, flags));
         }
         let checked = cluster.nodes.iter().try_for_each(Node::check_ports);
         checked.map_err(|why| format!("{why}; choose others with --port"))?;
@@ -215,21 +230,27 @@ impl Drop for Cluster {
 fn welcome(nodes: &[Node], options: &DemoOptions) -> String {
     let row = |node: &Node| {
         let (name, id) = (&node.name, node.process_id().unwrap_or(0));
-        format!("  {name:<4} redis://127.0.0.1:{:<5}   http://{}/   process {id}\n", node.port, node.admin())
+        let cluster = node.cluster_port.map(|port| format!("cluster clients 127.0.0.1:{port:<5}   "));
+        let (port, cluster, admin) = (node.port, cluster.unwrap_or_default(), node.admin());
+        format!("  {name:<4} redis://127.0.0.1:{port:<5}   {cluster}http://{admin}/   process {id}\n")
     };
     let (first, last) = (&nodes[0], &nodes[nodes.len() - 1]);
     let (database, note) = match options.mode {
         Mode::Available => (" -n 1", "     # database 1 is strong, and has Redis's types"),
-        Mode::Redis => ("", ""),
+        Mode::Strong | Mode::Redis => ("", ""),
+    };
+    let flags_of = |node: &Node| match node.cluster_port {
+        Some(port) => format!("-c -p {port}"),
+        None => format!("-p {}", node.port),
     };
     format!(
         "\nThe cluster is ready. Each node serves clients, and a page that shows all nodes:\n\n{rows}\nTry:\n\n  \
-         redis-cli -p {one} set greeting hello\n  redis-cli -p {other} get greeting\n  \
-         redis-cli -p {one}{database} lpush jobs first{note}\n  curl http://{admin}/status\n  \
+         redis-cli {one} set greeting hello\n  redis-cli {other} get greeting\n  \
+         redis-cli {one}{database} lpush jobs first{note}\n  curl http://{admin}/status\n  \
          kill -9 {id}     # {name} comes back after {secs} seconds\n\nCtrl-C ends the cluster.",
         rows = nodes.iter().map(row).collect::<String>(),
-        one = first.port,
-        other = last.port,
+        one = flags_of(first),
+        other = flags_of(last),
         admin = first.admin(),
         id = last.process_id().unwrap_or(0),
         name = last.name,

@@ -111,6 +111,20 @@ fn a_cluster_on_other_ports_serves_as_soon_as_it_is_called_ready() {
     }
 }
 
+#[test]
+fn the_strong_demo_serves_a_cluster_client_at_the_port_that_it_names() {
+    let (addresses, folder) = (three_addresses(), TempDir::new().unwrap());
+    let data = ["--data", folder.path().to_str().unwrap()];
+    let mut demo = Demo::start(addresses[0], &[&data[..], &["--mode", "strong"]].concat());
+    let port = demo.word_after("redis-cli -c -p ");
+    for key in ["a", "b", "c", "d"] {
+        assert_eq!(run("redis-cli", &["-c", "-p", &port, "incr", key]).trim(), "1");
+    }
+    assert_eq!(demo.end(Signal::TERM), Some(0));
+    let output = kvorum(&[&["demo", "--port", &addresses[0].port().to_string()], &data[..]].concat());
+    assert!(complaint(&output).contains("the other --mode"), "{output:?}");
+}
+
 // Tier: long
 #[test]
 fn the_server_from_npm_runs_the_demo_and_bullmq_works_through_a_kill() {

@@ -2,13 +2,14 @@
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::command_line::done;
-use kvorum_tests::node::{PATIENCE, binary, kvorum};
+use kvorum_tests::node::{PATIENCE, binary, complaint, kvorum};
 use kvorum_tests::programs::{root, run};
 use kvorum_tests::wait::until_true;
 use kvorum_tests::{http, say};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::process::Command;
 
 fn read(file: &str) -> String {
     std::fs::read_to_string(root().join(file)).unwrap()
@@ -104,6 +105,18 @@ fn each_dependency_has_names_and_a_check_of_its_own() {
     assert!(chosen.contains("shop-db") && chosen.contains("fast"), "{chosen:?}");
     let long = names(&"x".repeat(53), "kvorum.replicas=1");
     assert!(long.len() == 6 && long.iter().all(|name| name.len() <= 52), "{long:?}");
+}
+
+#[test]
+fn the_chart_opens_the_ports_for_cluster_clients_only_in_the_strong_mode() {
+    let Some(folder) = folder_of("helm") else { return };
+    let args = |values| ["template", "kvorum", "deploy/helm", "--set", values];
+    let rendered = run(folder.join("helm"), &args("cluster.enabled=true,mode=strong"));
+    assert!(rendered.contains("KVORUM_LISTEN_CLUSTER, value: \"*:7382\""));
+    assert_eq!(rendered.matches("{ name: cluster, port: 7382 }").count(), 2);
+    let mut helm = Command::new(folder.join("helm"));
+    let output = helm.args(args("cluster.enabled=true")).current_dir(root()).output().unwrap();
+    assert!(!output.status.success() && complaint(&output).contains("needs mode=strong"), "{output:?}");
 }
 
 #[test]

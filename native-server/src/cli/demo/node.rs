@@ -6,13 +6,20 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// A node has three ports, and those of the next one begin so much higher.
+/// The ports of a node follow each other, and those of the next one begin so much higher.
 pub const PORT_STEP: u16 = 10;
+
+/// Those for clients, operators and peers, and then two for clients of Redis Cluster.
+pub fn port_count(has_cluster_port: bool) -> u16 {
+    if has_cluster_port { 5 } else { 3 }
+}
 
 pub struct Node {
     pub name: String,
     /// For clients.
     pub port: u16,
+    /// For clients of Redis Cluster.
+    pub cluster_port: Option<u16>,
     folder: PathBuf,
     flags: Vec<String>,
     process: Option<Child>,
@@ -20,9 +27,9 @@ pub struct Node {
 
 impl Node {
     /// `flags` say how it begins or joins the cluster.
-    pub fn new(root: &Path, number: u16, port: u16, flags: Vec<String>) -> Node {
-        let name = format!("n{number}");
-        Node { folder: root.join(&name), name, port, flags, process: None }
+    pub fn new(root: &Path, number: u16, port: u16, has_cluster_port: bool, flags: Vec<String>) -> Node {
+        let (name, cluster_port) = (format!("n{number}"), has_cluster_port.then_some(port + 3));
+        Node { folder: root.join(&name), name, port, cluster_port, flags, process: None }
     }
 
     pub fn admin(&self) -> String {
@@ -39,7 +46,8 @@ impl Node {
 
     /// Fails if another program has one of its ports. The node might otherwise join that one's cluster.
     pub fn check_ports(&self) -> Result<(), String> {
-        (self.port..self.port + 3).try_for_each(|port| match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
+        let mut ports = self.port..self.port + port_count(self.cluster_port.is_some());
+        ports.try_for_each(|port| match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
             Ok(_) => Ok(()),
             Err(error) => Err(format!("port {port} cannot be used: {error}")),
         })
@@ -58,6 +66,7 @@ impl Node {
             "--peer",
             &self.peer(),
         ]);
+        command.args(self.cluster_port.map(|port| format!("--listen-cluster=127.0.0.1:{port}")));
         // In a process group of its own it gets no Ctrl-C, so the demo does not take its end for a kill.
         command.args(&self.flags).process_group(0).stdin(Stdio::piped()).stdout(Stdio::null());
         self.process = Some(command.stderr(log.map_err(failed)?).spawn().map_err(failed)?);
