@@ -6,6 +6,7 @@ use kvorum_tests::node::Node;
 use kvorum_tests::problems::{wait_logged, wait_no_problems, wait_problem};
 use kvorum_tests::programs::root;
 use rustix::process::Signal;
+use std::collections::BTreeSet;
 use std::fs;
 
 fn words(line: &str) -> Vec<&str> {
@@ -164,11 +165,9 @@ fn the_guides_use_folders_of_their_own() {
         let text = fs::read_to_string(root().join("docs/start").join(page)).unwrap();
         text.split("--data ").skip(1).map(|rest| words(rest)[0].to_owned()).collect::<Vec<_>>()
     };
-    let (sharded, redis) = (folders("ring.md"), folders("one-redis.md"));
-    assert!(
-        !sharded.is_empty() && sharded.iter().all(|folder| !redis.contains(folder)),
-        "{sharded:?} {redis:?}"
-    );
+    let pages = ["ring.md", "one-redis.md", "redis-cluster.md"].map(folders);
+    let distinct: BTreeSet<&String> = pages.iter().flatten().collect();
+    assert!(pages.iter().all(|page| !page.is_empty()) && distinct.len() == pages.concat().len(), "{pages:?}");
 }
 
 /// The manual gives MODE only at the first start.
