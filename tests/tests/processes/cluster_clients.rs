@@ -190,8 +190,11 @@ fn write_through_changes(has_tls: bool) {
     ring.add_node();
     ring.wait_whole(4);
     assert_eq!(expect_use_of(3, &ring, writers, LIBRARIES.into()), [""; 0], "a join causes no error");
-    ring.tool(0, &["node", "drain", "n4", "--yes"]).unwrap();
-    until_true(PATIENCE, "the drained node ends", || ring.cluster[3].exit_status().is_some());
+    // Some clients still have slots of this node in their maps when it ends.
+    ring.tool(0, &["node", "drain", "n3", "--yes"]).unwrap();
+    until_true(PATIENCE, "the drained node ends", || ring.cluster[2].exit_status().is_some());
+    ring.cluster.nodes.remove(2);
+    ring.plain.remove(2);
     assert_eq!(wait_writes(writers, "after a drain"), [""; 0], "a drain causes no error");
 
     ring.cluster[1].terminate();

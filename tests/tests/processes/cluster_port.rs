@@ -19,7 +19,7 @@ use kvorum_tests::wait::until_true;
 use rustix::process::Signal;
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::process::Command;
 use std::time::Instant;
 
@@ -276,10 +276,10 @@ fn a_drained_node_redirects_its_waiters() {
     converse(&mut cluster[0].client(), &format!("EXISTS {key} => 0"));
 }
 
-/// It races the five seconds for which the node goes on.
+/// It races the five seconds for which the node goes on, and the time between its last answer and its end.
 #[test]
 fn a_drained_node_goes_on_redirecting_on_a_quiet_machine() {
-    let cluster = start_with_cluster_ports(4, &[]);
+    let mut cluster = start_with_cluster_ports(4, &[]);
     let (key, mut ordinary) = (own_key(&cluster[3]), cluster[3].client());
     let [mut watcher, mut queuer] = [(); 2].map(|()| master(&cluster[3]));
     converse(&mut watcher, &format!("WATCH {key} => OK"));
@@ -292,6 +292,9 @@ fn a_drained_node_goes_on_redirecting_on_a_quiet_machine() {
     converse(&mut queuer, "EXEC => -MOVED");
     let own_port = format!(" {} ", cluster_address(&cluster[3]).unwrap().port());
     assert!(!shown(&ask(&mut client, "CLUSTER SLOTS")).contains(&own_port));
+    assert!(client.is_closed() && TcpStream::connect(cluster_address(&cluster[3]).unwrap()).is_err());
+    assert!(TcpStream::connect(cluster[3].admin).is_ok(), "it has kept silent sockets until its end");
+    until_true(PATIENCE, "the node ends", || cluster[3].exit_status().is_some());
 }
 
 #[test]

@@ -488,6 +488,12 @@ impl<'a> DataThread<'a> {
                         self.route_task_events();
                     }
                     self.clients.stop_reading();
+                    // No process follows a node that has left, and a client with an old map must not wait for one.
+                    if self.redirecting_since.is_some() {
+                        self.listeners = Listeners::default();
+                        self.clients.close_if(&mut self.cx, |_| true);
+                        self.route_task_events();
+                    }
                     self.tasks.stop_waiting(&mut self.cx, &mut self.clients);
                 }
                 let since = *self.stopping_since.get_or_insert(self.cx.now.mono);
