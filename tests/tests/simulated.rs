@@ -53,6 +53,13 @@ fn a_node_that_catches_up_on_a_slow_link_holds_up_no_request() {
     assert_eq!(run_count, 40, "too few seeds have the scene");
 }
 
+/// The clock of a node alone jumps ahead by a day while a strong write with a lifetime of hours waits for its step.
+#[test]
+fn a_clock_that_jumps_during_a_write_does_not_erase_its_key() {
+    let (options, script) = Profile::named("clocks").expect("a profile keeps its name").draw(749655557949);
+    assert_eq!(run(options, script).violations, []);
+}
+
 /// The first seed pauses a node twice for 10 s. The second one draws three such pauses for one node.
 #[test]
 fn the_backlog_of_a_series_of_pauses_is_answered() {

@@ -150,15 +150,18 @@ pub struct Time {
     /// Set while a node alone does not trust its clock. It names the time since the node started or the clock was set. The index notes it
     /// for each end that comes from a span, and a sweep in the same stretch can then remove the key.
     pub stretch: Option<u64>,
+    /// When that stretch began. An earlier end was computed before the clock was set, for a request that was under way.
+    pub stretch_began_ms: u64,
 }
 
 impl Time {
     /// At which no key expires.
-    pub const UNKNOWN: Time = Time { own_ms: 0, agreed_ms: None, removes_through_ms: 0, stretch: None };
+    pub const UNKNOWN: Time =
+        Time { own_ms: 0, agreed_ms: None, removes_through_ms: 0, stretch: None, stretch_began_ms: 0 };
 
     /// On which all agree.
     pub fn at(now_ms: u64) -> Time {
-        Time { own_ms: now_ms, agreed_ms: Some(now_ms), removes_through_ms: now_ms, stretch: None }
+        Time { own_ms: now_ms, agreed_ms: Some(now_ms), removes_through_ms: now_ms, ..Time::UNKNOWN }
     }
 }
 
@@ -613,7 +616,7 @@ impl<'a> Draft<'a> {
         {
             let end_key = end_record((end, hash), key);
             let stretch = match self.time.stretch {
-                Some(stretch) if has_span => Some(stretch),
+                Some(stretch) if has_span && end >= self.time.stretch_began_ms => Some(stretch),
                 Some(_) if old.ends_ms == new.ends_ms => {
                     self.record(&end_key)?.and_then(|it| Indexed::decode(&it).stretch)
                 }

@@ -40,6 +40,7 @@ pub fn time_of(cx: &Context, partition: PartitionId) -> Time {
         agreed_ms,
         removes_through_ms: if is_confirmed { time_ms } else { slowest_ms.min(time_ms) },
         stretch: cx.store.stretch.as_ref().map(Stretch::id),
+        stretch_began_ms: cx.store.stretch.as_ref().map_or(0, Stretch::began_ms),
     }
 }
 

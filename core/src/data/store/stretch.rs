@@ -49,6 +49,11 @@ impl Stretch {
     pub fn id(&self) -> u64 {
         self.since.millis()
     }
+
+    pub fn began_ms(&self) -> u64 {
+        self.began_ms
+    }
+
     pub fn is_timed(&self, sibling: &Sibling) -> bool {
         // An earlier end was computed before the clock was set, for a request that was under way.
         sibling
