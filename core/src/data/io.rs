@@ -396,6 +396,15 @@ pub struct KeyCount {
     pub bytes: u64,
 }
 
+impl KeyCount {
+    /// Adds the keys of another count and their lifetimes, but not their size.
+    pub fn add_keys(&mut self, other: KeyCount) {
+        self.keys += other.keys;
+        self.expiring += other.expiring;
+        self.expiring_ms = self.expiring_ms.saturating_add(other.expiring_ms);
+    }
+}
+
 /// Counts since the start, for metrics. All only grow, but for the gauges.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
 #[allow(missing_docs)] // The names are those of the metrics; `docs/reference/metrics.md` describes them.

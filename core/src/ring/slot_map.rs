@@ -50,14 +50,6 @@ struct Master {
     is_redirected: bool,
 }
 
-impl ClusterNode {
-    /// Splits its address.
-    pub fn host_and_port(&self) -> (&str, u16) {
-        let (host, port) = self.address.rsplit_once(':').unwrap_or((&self.address, ""));
-        (host, port.parse().unwrap_or(0))
-    }
-}
-
 impl SlotMap {
     /// Draws the map of a node whose own port has `address`. `before` is its last map. The first one begins at the
     /// generation `random`, so that the cursor of an earlier process is unlikely to fit.

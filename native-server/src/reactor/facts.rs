@@ -62,10 +62,7 @@ impl NodeFacts for Context<'_> {
         }
         for counters in self.shared.shard_counters() {
             load.keys += counters.keys;
-            load.own_slots.keys += counters.own_slots.keys;
-            load.own_slots.expiring += counters.own_slots.expiring;
-            load.own_slots.expiring_ms =
-                load.own_slots.expiring_ms.saturating_add(counters.own_slots.expiring_ms);
+            load.own_slots.add_keys(counters.own_slots);
             load.gets += counters.gets;
             load.puts += counters.puts;
         }

@@ -30,10 +30,14 @@ struct Shards<'a> {
     role: Role,
 }
 
+/// The host and the port of this node's master, as `ROLE` and `INFO` show them.
+pub(super) fn master_address(settings: &NodeSettings) -> (&str, u16) {
+    host_port(settings.listen_cluster.as_deref().unwrap_or_default())
+}
+
 /// `ROLE`. Both ports serve the same data, so no offset lags.
 pub fn role(role: Role, settings: &NodeSettings, out: &mut Replies<'_>) {
-    let (host, port) = settings.address_for(Some(Role::Master));
-    let host = host.trim_matches(['[', ']']);
+    let (host, port) = master_address(settings);
     if role == Role::Master {
         out.array(3);
         out.bulk(b"master");
@@ -86,7 +90,7 @@ fn number_of(member: u16, role: Role) -> u32 {
 }
 
 fn address_of(node: &ClusterNode, role: Role) -> (&str, i64) {
-    let (host, port) = node.host_and_port();
+    let (host, port) = host_port(&node.address);
     (host, i64::from(port) + i64::from(role == Role::Replica))
 }
 

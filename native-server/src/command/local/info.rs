@@ -2,6 +2,7 @@
 //! it.
 
 use super::ServerInfo;
+use super::cluster_port::master_address;
 use super::config::maxmemory;
 use crate::command::arguments::is;
 use crate::command::node::{CommandStats, NodeFacts};
@@ -147,8 +148,7 @@ fn write_section(
         }
         "replication" => {
             line("role", &if session.role() == Some(Role::Replica) { "slave" } else { "master" });
-            let (host, port) = settings.address_for(Some(Role::Master));
-            let host = host.trim_matches(['[', ']']);
+            let (host, port) = master_address(settings);
             if session.role() == Some(Role::Replica) {
                 line("master_host", &host);
                 line("master_port", &port);

@@ -358,10 +358,7 @@ impl Shared {
     pub fn key_counts(&self) -> KeyCounts {
         let mut counts = KeyCounts::new();
         for (keyspace, found) in self.shard_counters().flat_map(|counters| counters.keyspaces) {
-            let count = counts.entry(keyspace).or_default();
-            count.keys += found.keys;
-            count.expiring += found.expiring;
-            count.expiring_ms = count.expiring_ms.saturating_add(found.expiring_ms);
+            counts.entry(keyspace).or_default().add_keys(found);
         }
         counts
     }
