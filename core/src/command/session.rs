@@ -75,7 +75,8 @@ impl Session {
         view: Option<&ClusterView>,
     ) -> Result<(), CommandError> {
         let Some(cluster) = &mut self.cluster else { return Ok(()) };
-        // The messages of a node that has left would reach nobody, so any word serves as a key there.
+        // A drained node cannot deliver messages to other members. It redirects `PUBLISH` and scripts without keys by
+        // the slot of their first argument.
         let is_drained = || slot_map_of(view, self.keyspace).is_ok_and(|map| map.is_drained());
         let first = keys.next().or_else(|| (verb.may_publish() && is_drained()).then(|| args.get(1)));
         let Some(slot) = first.map(slot_of) else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! Who is named as a master, and where clients are sent.
+//! Tests of the choice of masters and of redirections.
 
 use super::*;
 use crate::base::Epoch;

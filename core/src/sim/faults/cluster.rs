@@ -7,7 +7,7 @@ use crate::sim::script::{Action, Line, NodeIndex, Script, Strain};
 
 pub(crate) fn options(seed: u64) -> Options {
     let mut options = Options::strong(seed);
-    // Views have to differ about who is live.
+    // Network cuts make nodes disagree about liveness, and so about masters.
     options.faults.cuts = options.faults.cuts.max(Level::Low);
     // The other clients ask less, so that a seed takes about as long as any other.
     Options { load: 40, ..options }
