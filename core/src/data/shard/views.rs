@@ -8,11 +8,12 @@ use crate::data::inspect;
 use crate::data::inspect::backup::BackupSource;
 use crate::data::inspect::picture::{self, Copies, HintCount, ShardPicture};
 use crate::data::io::{Counters, DiskReport, Snapshot};
+use crate::data::store::JournalId;
 use crate::lsm::{self, BlockCache};
 use crate::message::JournalPacket;
 use crate::message::TreeSums;
 use crate::storage::Storage;
-use crate::version::Hlc;
+use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -108,6 +109,16 @@ impl Shard {
     pub(crate) fn tap_journals(&mut self) -> Vec<(PartitionId, JournalPacket)> {
         self.cx.tap.replace(Vec::new()).unwrap_or_default()
     }
+
+    /// Whether a journal would not run the request of that actor and stamp.
+    pub(crate) fn has_carried_out(
+        &self,
+        (partition, keyspace): (PartitionId, KeyspaceId),
+        request: (Actor, Hlc),
+    ) -> bool {
+        self.cx.store.journal(JournalId { partition, keyspace }).has_carried_out(request)
+    }
+
     /// What is in flight is bounded, and the invariants of the journals and the engine hold.
     pub fn check(&self) -> Result<(), &'static str> {
         if self.parts.op_count().max(self.cx.store.read_count()) > IN_FLIGHT_MAX {

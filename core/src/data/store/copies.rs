@@ -7,6 +7,7 @@
 use super::deletions::Deletions;
 use super::journal::{Side, State, stored_step, verify};
 use super::key::{JournalId, RECORD_PREFIX_BYTES, marker_key, records_range, step_key};
+use super::requests::LastRequests;
 use super::unlogged::UnloggedPages;
 use super::{PageRange, Store};
 use crate::base::{Bug, MemberId};
@@ -42,7 +43,8 @@ impl Store {
         let (first, summary, (from, to)) = match cursor {
             Some(cursor) if from <= applied => {
                 let end = records_range(id, journal.state.copy).1;
-                (applied, Some(journal.state.summary.clone()), (self.record_key(id, cursor), end))
+                let summary = journal.state.summary.with_earlier(journal.requests.iter());
+                (applied, Some(summary), (self.record_key(id, cursor), end))
             }
             _ if from >= applied => return Err(None),
             _ if from.index >= applied.index || from.index + journal.state.kept_count < applied.index => {
@@ -160,7 +162,8 @@ impl Store {
     pub fn copy_step(&mut self, id: JournalId, step: &Step, purpose: Purpose) -> Result<(), lsm::Error> {
         let mut state = self.journal(id).state.clone();
         let Some(side) = &mut state.side else { return Ok(()) };
-        (side.applied, side.summary) = (step.id, step.summary.clone());
+        (side.applied, side.summary) =
+            (step.id, step.summary.with_earlier(side.summary.requests.iter().copied()));
         let copied = &mut self.journals.all.get_mut(id).copied;
         *copied = core::mem::take(copied).through(step.before());
         if !self.sabotage.is(Bug::CopyWithoutSteps) {
@@ -203,6 +206,7 @@ impl Store {
         }
         self.push_steps_deleted(id, steps.0, steps.1);
         self.batch.delete(&marker_key(id));
+        self.journal(id).requests.clone().push_dropped(&mut self.batch, id);
         let (Side { applied, summary, .. }, copy) = (*side, state.last_copy);
         let promised = state.promised.max(applied.name);
         self.write_state_after(
@@ -218,6 +222,8 @@ impl Store {
         journal.accepted.retain(|index, _| *index >= end);
         self.journals.accepted_bytes += journal.accepted_bytes();
         (journal.applying, journal.deletions) = (None, Deletions::after(applied.position()));
+        journal.requests = LastRequests::default();
+        journal.requests.add(&journal.state.summary.requests);
         (journal.generation, journal.pinned) = (self.journals.generation, None);
         Ok(())
     }

@@ -12,10 +12,11 @@
 
 use super::deletions::Deletions;
 use super::key::{
-    JournalId, RECORD_PREFIX_BYTES, histories_range, journal_of, marker_key, records_range, state_key,
-    states_range, step_key,
+    JournalId, RECORD_PREFIX_BYTES, actor_of, histories_range, journal_of, marker_key, records_range,
+    requests_range, state_key, states_range, step_key,
 };
 use super::pin::Pin;
+use super::requests::LastRequests;
 use super::slices::Applying;
 use super::unlogged::UnloggedPages;
 use super::unreadable;
@@ -26,6 +27,7 @@ use crate::lsm::{self, BlockCache, Db, ScanRange, Ticket};
 use crate::message::{Ballot, JournalHistory as History, Step, StepId, Summary};
 use crate::storage::Storage;
 use crate::value::{Held, Totals, element_in, end_record, field_end_record, key_in};
+use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 
@@ -55,7 +57,7 @@ pub struct State {
 pub struct Side {
     /// The last step that was applied to it.
     pub applied: StepId,
-    /// As of that step.
+    /// As of that step. It lists all requests that are remembered.
     pub summary: Summary,
     /// Its records may show steps up to this one. It is right only once it has applied that.
     pub needs: StepId,
@@ -75,6 +77,7 @@ pub struct Journal {
     pub accepted: BTreeMap<u64, (Ballot, Step)>,
     /// The step after the last applied one, while its slices are applied. It is among the accepted ones.
     pub applying: Option<Applying>,
+    pub requests: LastRequests,
     pub(super) deletions: Deletions,
     /// Its history before the ballot of the last applied step, as far as that is known.
     pub(super) earlier: History,
@@ -112,6 +115,12 @@ impl Journal {
         // An iterator knows that it is empty without a look at the map's root, which would miss the CPU's caches.
         self.accepted.keys().next_back().copied().unwrap_or(self.state.applied.index)
     }
+
+    /// Whether an applied step has carried out the request of that name, or may have.
+    pub fn has_carried_out(&self, (actor, stamp): (Actor, Hlc)) -> bool {
+        self.requests.get(actor).unwrap_or(self.state.summary.forgotten) >= stamp
+    }
+
     /// What owners that agree have in common; 0 without a step.
     pub fn root(&self) -> u128 {
         let mut bytes = Vec::new();
@@ -280,6 +289,7 @@ pub(super) fn read_journals(
         let mut r = Reader::new(value);
         let journal = journals.get_mut(journal_of(engine_key).ok_or(r.error("the key of a journal"))?);
         journal.state = State::decode(&mut r)?;
+        journal.requests.add(&journal.state.summary.requests);
         (journal.stored, journal.deletions) =
             (journal.applied(), Deletions::after(journal.applied().position()));
         Ok(())
@@ -288,6 +298,13 @@ pub(super) fn read_journals(
         let mut r = Reader::new(value);
         let id = journal_of(engine_key).ok_or(r.error("the key of a journal"))?;
         journals.get_mut(id).earlier = History::decode(&mut r)?;
+        Ok(())
+    })?;
+    walk((db, storage, cache), requests_range(), &mut |engine_key, value| {
+        let mut r = Reader::new(value);
+        let (id, actor) =
+            journal_of(engine_key).zip(actor_of(engine_key)).ok_or(r.error("the key of a request"))?;
+        journals.get_mut(id).requests.add(&[(actor, Hlc(r.u64()?))]);
         Ok(())
     })?;
     for id in journals.ids(&|_, _| true) {

@@ -7,6 +7,7 @@
 //!  state:  0x04 ‖ 0 ‖ partition u16 ‖ keyspace u8                          of a journal: see `journal.rs`
 //!  steps:  0x04 ‖ 1 ‖ partition u16 ‖ keyspace u8 ‖ index u64
 //!  history: 0x04 ‖ 2 ‖ partition u16 ‖ keyspace u8
+//!  request: 0x04 ‖ 3 ‖ partition u16 ‖ keyspace u8 ‖ actor u64             see `requests.rs`
 //!  system: 0x05 ‖ what u8
 //!  trees:  0x07 ‖ partition u16 ‖ keyspace u8                              with 0xfe, the engine's annotations: a checkpoint
 //! ```
@@ -18,6 +19,7 @@ use crate::lsm::OrderedRanges;
 use crate::message::Position;
 use crate::ring::partition_of_key;
 use crate::value::{BEHIND_KEYS, hash_of};
+use crate::version::Actor;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -84,6 +86,17 @@ pub fn step_key(id: JournalId, index: u64) -> [u8; 13] {
     key
 }
 
+pub fn request_key(id: JournalId, actor: Actor) -> [u8; 13] {
+    let mut key = step_key(id, actor.0);
+    key[1] = 3;
+    key
+}
+
+/// The actor in a [`request_key`].
+pub fn actor_of(engine_key: &[u8]) -> Option<Actor> {
+    Some(Actor(u64::from_be_bytes(engine_key.get(5..)?.try_into().ok()?)))
+}
+
 /// Says that the step after the last applied one is applied in part. No step has this index.
 pub fn marker_key(id: JournalId) -> [u8; 13] {
     step_key(id, 0)
@@ -99,7 +112,12 @@ pub fn histories_range() -> KeyRange {
     (Bytes::from_static(&[JOURNALS, 2]), Bytes::from_static(&[JOURNALS, 3]))
 }
 
-/// The journal that a record, a state, a history or a step belongs to; `None` for any other engine key.
+/// The records of requests of all journals.
+pub fn requests_range() -> KeyRange {
+    (Bytes::from_static(&[JOURNALS, 3]), Bytes::from_static(&[JOURNALS, 4]))
+}
+
+/// The journal that a record, a state, a history, a request or a step belongs to; `None` for any other engine key.
 pub fn journal_of(engine_key: &[u8]) -> Option<JournalId> {
     let ([RECORDS, high, low, keyspace, ..] | [JOURNALS, _, high, low, keyspace, ..]) = *engine_key else {
         return None;

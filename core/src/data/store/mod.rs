@@ -6,6 +6,7 @@
 //!
 //! - `key` lays out the engine's keys, and `stored` reads its values: cells, and the `record`s of registers.
 //! - `journal` is what an owner holds of a strong keyspace's partition. `steps` changes that, and `copies` copies it.
+//!   `requests` is its memory of what it has carried out.
 //! - `reads`, `page` and `durable` queue those who wait for a value, a page or the log. `prefetch` warms the caches.
 //! - `engine` turns the engine's log writes and jobs into outputs, and `space` looks after a disk that fills up.
 //!   `sizes` estimates what each partition takes there. `reclaim` has kept steps give way to writes, and `shortage` lets
@@ -31,6 +32,7 @@ mod copies;
 mod deletions;
 mod journal;
 mod journal_reads;
+mod requests;
 mod slices;
 mod steps;
 
@@ -71,6 +73,7 @@ pub use loader::Loader;
 pub use page::{HashPage, HashRange, PageRange, PageResult, Paging};
 pub use reads::{Miss, ReadResult, Unreadable};
 pub use record::Record;
+pub use requests::LastRequests;
 pub use reshard::{OldShard, ShardFacts, ShardRecord};
 pub use slices::is_sliced;
 pub use stored::{Stored, StoredCell, cell_of, read_cell, read_collection, version_of};
@@ -414,11 +417,10 @@ impl Store {
         self.emptied
     }
     pub fn newest_read(&self) -> Hlc {
-        let states = self.journals().iter().map(|(_, journal)| &journal.state);
-        let newest = |state: &State| {
-            state.summary.requests.iter().map(|it| it.1).max().unwrap_or(Hlc(state.applied.name.round))
+        let newest = |(_, journal): (_, &journal::Journal)| {
+            journal.requests.iter().map(|it| it.1).max().unwrap_or(Hlc(journal.applied().name.round))
         };
-        states.map(newest).fold(self.newest_read, Hlc::max)
+        self.journals().iter().map(newest).fold(self.newest_read, Hlc::max)
     }
     pub fn trusted_kept(&self) -> Option<Micros> {
         self.trusted_kept

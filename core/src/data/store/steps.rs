@@ -183,9 +183,10 @@ impl Store {
     ) -> Result<(), lsm::Error> {
         let (journal, index) = (self.journal(id), step.id.index);
         let truncate_to = journal.pinned.map_or(truncate_to, |pin| pin.limit(truncate_to));
-        let (mut state, held) =
-            (journal.state.clone(), journal.accepted.get(&index).map(|(_, held)| held.id));
-        let was_sliced = journal.applying.is_some();
+        let mut state =
+            State { summary: step.summary.clone(), side: journal.state.side.clone(), ..journal.state };
+        let held = journal.accepted.get(&index).map(|(_, held)| held.id);
+        let (was_sliced, forgotten) = (journal.applying.is_some(), journal.state.summary.forgotten);
         let dropped_bytes = self.push_dropped(id, &mut state, truncate_to);
         let mut freed_bytes = step.freed_bytes + dropped_bytes;
         if truncate_to < index {
@@ -209,11 +210,14 @@ impl Store {
             ),
         }
         (state.applied, state.promised) = (step.id, state.promised.max(step.id.name));
-        state.summary.clone_from(&step.summary);
+        if let Some(journal) = self.journals.all.get(id) {
+            journal.requests.push_changes(&mut self.batch, id, &journal.state.summary, &step.summary);
+        }
         self.write_state(id, state, purpose)?;
         self.journals.expired_watches.on_applied(id, step.id.position(), step.deleted_versions());
         let journal = self.journals.all.get_mut(id);
         journal.applying = None;
+        journal.requests.on_applied(forgotten, &step.summary);
         if is_lone {
             journal.lone_ticket = journal.ticket;
         }
@@ -362,7 +366,8 @@ impl Store {
 
     /// Adds the deletion of all journals of a partition to the batch. [`Store::forget_journals`] follows its write.
     pub(super) fn push_journals_dropped(&mut self, partition: PartitionId) {
-        for (id, _) in self.journals.all.of(partition) {
+        for (id, journal) in self.journals.all.of(partition) {
+            journal.requests.push_dropped(&mut self.batch, id);
             self.batch.delete_range(&records_range(id, 0).0, &records_range(id, u8::MAX).1);
             self.batch.delete_range(&step_key(id, 0), &step_key(id, u64::MAX));
             self.batch.delete(&state_key(id));

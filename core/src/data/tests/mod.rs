@@ -20,6 +20,7 @@ mod loads;
 mod pressure;
 mod registers;
 mod replica;
+mod requests;
 mod stalls;
 mod waiters;
 mod watches;

@@ -39,9 +39,9 @@ pub struct Summary {
     pub is_imported: bool,
     /// Until then: the hash at which the import goes on.
     pub import_from: u32,
-    /// The newest stamp of a request that was done and is not in `requests` any more.
+    /// The newest stamp of a request that was done and is not remembered any more.
     pub forgotten: Hlc,
-    /// The last request of each node that has asked lately.
+    /// The last request of some nodes: at least those that the step answers. `store/requests.rs` keeps the others.
     pub requests: SmallVec<[(Actor, Hlc); 3]>,
 }
 
@@ -108,6 +108,22 @@ impl StepId {
 }
 
 impl Summary {
+    /// Whether it lists a request of that actor.
+    pub fn lists(&self, actor: Actor) -> bool {
+        self.requests.iter().any(|(listed, _)| *listed == actor)
+    }
+
+    /// Whether its step ends the memory of an earlier request.
+    pub fn forgets(&self, (actor, stamp): (Actor, Hlc)) -> bool {
+        stamp <= self.forgotten && !self.lists(actor)
+    }
+
+    /// Returns the same with those of the `earlier` requests that are still remembered.
+    pub fn with_earlier(&self, earlier: impl Iterator<Item = (Actor, Hlc)>) -> Summary {
+        let kept = earlier.filter(|(actor, stamp)| *stamp > self.forgotten && !self.lists(*actor));
+        Summary { requests: kept.chain(self.requests.iter().copied()).collect(), ..*self }
+    }
+
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
         self.totals.encode(w);

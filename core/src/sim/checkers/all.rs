@@ -14,12 +14,12 @@ use super::paxos::PaxosChecker;
 use super::progress::Progress;
 use super::quorum::Needed;
 use super::refills::RefillChecker;
+use super::remembered::RememberedChecker;
 use super::told::{Told, judge_false_alarm, may_cause_alarm};
 use crate::base::trace::{Kind, records};
 use crate::base::{Epoch, MemberId, Micros, PartitionId};
 use crate::control::Destination;
 use crate::message::{JournalPacket, PeerMessage};
-use crate::node::Node;
 use crate::ring::Mode;
 use crate::sim::cluster::Cluster;
 use crate::sim::options::Options;
@@ -36,6 +36,7 @@ pub(crate) struct Checkers {
     pub control: ControlChecker,
     pub held: HeldChecker,
     pub paxos: PaxosChecker,
+    remembered: RememberedChecker,
     gate: GateChecker,
     refills: RefillChecker,
     pub moves: MoveChecker,
@@ -58,6 +59,7 @@ impl Checkers {
             control: ControlChecker::default(),
             held: HeldChecker::default(),
             paxos: PaxosChecker::default(),
+            remembered: RememberedChecker::default(),
             gate: GateChecker::default(),
             refills: RefillChecker::default(),
             moves: MoveChecker::default(),
@@ -96,11 +98,15 @@ impl Checkers {
         at: NodeIndex,
         messages: &[(PartitionId, JournalPacket)],
     ) {
-        let Some(view) = cluster.node(at).and_then(Node::view) else { return };
+        let Some((node, view)) = cluster.node(at).and_then(|node| Some((node, node.view()?))) else { return };
         for (partition, message) in messages {
-            let verdict = self.paxos.on_sent(view, *partition, message);
-            let verdict = verdict.map(|it| it.map_err(|what| format!("in {partition}, {at} {what}")));
-            findings.judge(Check::Paxos, cluster.now, verdict);
+            for (check, verdict) in [
+                (Check::Paxos, self.paxos.on_sent(view, *partition, message)),
+                (Check::Remembered, self.remembered.on_sent(node, *partition, message)),
+            ] {
+                let verdict = verdict.map(|it| it.map_err(|what| format!("in {partition}, {at} {what}")));
+                findings.judge(check, cluster.now, verdict);
+            }
         }
     }
 

@@ -34,6 +34,7 @@ checks! {
     Pipelines, C1, "pipelined commands, searched for one order";
     Redirections, C1, "commands that followed a redirected one of their slot";
     Paxos, C1, "promises, proposals, votes and decisions";
+    Remembered, C1, "owners, searched for forgotten requests";
     Ledger, C1, "answers about a bank's ledger";
     Watch, C1, "commits whose watched key had changed";
     Jobs, C2, "jobs of queues";

@@ -32,6 +32,7 @@ mod paxos;
 mod progress;
 mod quorum;
 mod refills;
+mod remembered;
 mod salvage;
 pub mod serial;
 mod stale;

@@ -1,10 +1,11 @@
 //! Builds a step: runs requests on the applied records, each once, until the step is full.
 
+use super::remembering::Remembering;
 use super::setting::Setting;
 use crate::base::{Bug, Micros, Sabotage};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
-use crate::data::timing::{IN_JOB_TIME, IN_PLACE_TIME, TURN_TIME, wait_max};
+use crate::data::timing::{IN_JOB_TIME, IN_PLACE_TIME, TURN_TIME};
 use crate::message::{Ballot, JournalRequest as Request, Step, StepId, StepParts, Summary};
 use crate::value::{
     ANSWER_BYTES_MAX, Answers, Draft, Flushing, Interpreter, Meter, Records, Stop, Transaction, Verdict,
@@ -14,9 +15,6 @@ use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// Most requests that a journal remembers, one for each node. A node that has restarted counts twice for a
-/// while.
-pub const REMEMBERED_COUNT_MAX: usize = 256;
 /// With so many bytes of changes or answers a step takes no further transaction.
 const FULL_BYTES: u64 = 4 << 20;
 /// A step may store so many bytes of answers beyond what it frees, and still count as adding nothing.
@@ -51,8 +49,7 @@ pub fn step_of(
 pub struct StepBuilder {
     setting: Setting,
     name: Ballot,
-    summary: Summary,
-    wall_ms: u64,
+    remembering: Remembering,
     sabotage: Sabotage,
     is_job: bool,
     flushing: Flushing,
@@ -143,8 +140,7 @@ impl StepBuilder {
         StepBuilder {
             setting,
             name,
-            summary: Summary { is_imported: true, ..cx.store.journal(id).state.summary.clone() },
-            wall_ms: cx.wall_ms(),
+            remembering: Remembering::new(cx, id),
             sabotage: cx.config().sabotage,
             is_job,
             flushing: Flushing { keys_max: cx.config().flush_keys_max, is_followed, room_bytes: u64::MAX },
@@ -228,7 +224,7 @@ impl StepBuilder {
             && !is_idle
             && !self.sabotage.is(Bug::RequestNotRemembered)
         {
-            remember(&mut self.summary, request, self.wall_ms);
+            self.remembering.add(request);
             stored = Some(StoredAnswers {
                 request: (actor, stamp),
                 count: stored_count,
@@ -303,7 +299,7 @@ impl StepBuilder {
             }
             encoded.push(all);
         }
-        let step = step_of(self.setting.last(), self.name, self.summary, &set, stored);
+        let step = step_of(self.setting.last(), self.name, self.remembering.into_summary(), &set, stored);
         Built {
             step,
             has_swept,
@@ -328,23 +324,4 @@ fn check_space(
     }
     answers.full.clone_from(&work.request.full);
     Verdict::Stopped(if adds { Stop::DiskFull } else { Stop::TooLargeForDisk })
-}
-
-/// Records a request for deduplication. Drops the records that have timed out, and the oldest if there are
-/// too many.
-fn remember(summary: &mut Summary, request: &Request, now_ms: u64) {
-    let (Summary { requests, forgotten, .. }, &Request { actor, stamp, .. }) = (summary, request);
-    // No client waits for half of that, so no node hands one on that is older.
-    let remembered_ms = 4 * wait_max(Micros::from_millis(u64::from(request.time_max_ms))).as_millis();
-    let mut through = Hlc::from_millis(now_ms.saturating_sub(remembered_ms));
-    if requests.len() >= REMEMBERED_COUNT_MAX {
-        through = through.max(requests.iter().map(|(_, stamp)| *stamp).min().unwrap_or_default());
-    }
-    requests.retain(|(known, known_stamp)| {
-        if *known != actor && *known_stamp <= through {
-            *forgotten = (*forgotten).max(*known_stamp);
-        }
-        *known != actor && *known_stamp > through
-    });
-    requests.push((actor, stamp));
 }

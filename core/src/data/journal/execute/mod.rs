@@ -10,12 +10,14 @@ mod builder;
 mod job;
 mod loading;
 mod records;
+mod remembering;
 mod setting;
 
 pub use batch::{prefetch, stop_in};
-pub use builder::{Built, REMEMBERED_COUNT_MAX, RequestName, Work, step_of};
+pub use builder::{Built, RequestName, Work, step_of};
 pub use job::{Loan, job_in, journal_of, run_job};
 pub use loading::{Loading, Loads};
+pub use remembering::REMEMBERED_COUNT_MAX;
 
 use super::caller::Verdicts;
 use super::paxos::purpose_of;

@@ -1,7 +1,7 @@
 //! The requests that a leader holds, from their arrival to their answers. It knows no ballots and no votes.
 //!
 //! **A request is carried out once.** Its node stamps it once, and has one request under way for a journal.
-//! Each step lists the last stamp of each node. A request that comes again gets the answers that its step has
+//! The journal remembers the last stamp of each node. A request that comes again gets the answers that its step has
 //! stored.
 
 mod pending;
@@ -15,7 +15,7 @@ use super::execute::{Executor, REMEMBERED_COUNT_MAX, RequestName};
 use super::paxos::{Committed, LeaderStatus, ReplyTo};
 use super::responder::Responder;
 use crate::base::trace::{Ended, Verb};
-use crate::base::{Bug, MemberId, Micros};
+use crate::base::{Bug, MemberId, Micros, VecMap};
 use crate::data::client::Requester;
 use crate::data::context::{Context, IN_FLIGHT_MAX};
 use crate::data::store::{ByJournal, JournalId};
@@ -28,7 +28,6 @@ use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use scripts::Scripts;
-use smallvec::SmallVec;
 
 #[derive(Debug, Clone, Default)]
 pub struct Inbox {
@@ -45,29 +44,24 @@ struct Requests {
     proposed: Vec<(Pending, Bytes)>,
     proposed_in: StepId,
     /// The stamp and the number of each node's last attempt, so that a copy of a declined one is not taken.
-    seen: SmallVec<[(Actor, (Hlc, u32)); 3]>,
-    answers: Vec<Stored>,
+    seen: VecMap<Actor, (Hlc, u32)>,
+    answers: VecMap<Actor, Stored>,
 }
 
 /// The answers to the last applied request of a node.
 #[derive(Debug, Clone)]
 struct Stored {
-    name: RequestName,
+    stamp: Hlc,
     bytes: Bytes,
     applied_at: Micros,
     /// When its node was last unable to ask for them.
     absent_at: Micros,
 }
 
-/// Returns the stamp of a node's last request that the journal remembers.
-fn last_stamp(cx: &Context, id: JournalId, actor: Actor) -> Option<Hlc> {
-    cx.store.journal(id).state.summary.requests.iter().find(|(known, _)| *known == actor).map(|it| it.1)
-}
-
 /// Whether an applied step has carried a request out, or may have.
 fn is_duplicate(cx: &Context, id: JournalId, request: &Request) -> bool {
-    let last = last_stamp(cx, id, request.actor).unwrap_or(cx.store.journal(id).state.summary.forgotten);
-    last >= request.stamp && request.transactions.iter().any(Transaction::may_write)
+    cx.store.journal(id).has_carried_out((request.actor, request.stamp))
+        && request.transactions.iter().any(Transaction::may_write)
 }
 
 impl Inbox {
@@ -76,12 +70,15 @@ impl Inbox {
     /// Notes an attempt, and returns whether it is later than all that its node has sent before.
     pub fn is_new(&mut self, cx: &Context, id: JournalId, request: &Request) -> bool {
         let (seen, attempt) = (&mut self.journals.get_mut(id).seen, (request.stamp, request.attempt));
-        match seen.iter_mut().find(|(actor, _)| *actor == request.actor) {
-            Some((_, last)) if *last >= attempt && !cx.has_bug(Bug::IdleRequestForgotten) => return false,
-            Some((_, last)) => *last = attempt,
+        match seen.get_mut(&request.actor) {
+            Some(last) if *last >= attempt && !cx.has_bug(Bug::IdleRequestForgotten) => return false,
+            Some(last) => *last = attempt,
             None => {
-                seen.insert(0, (request.actor, attempt));
-                seen.truncate(REMEMBERED_COUNT_MAX);
+                if seen.len() >= REMEMBERED_COUNT_MAX {
+                    let oldest = seen.values().copied().min();
+                    seen.retain(|_, last| Some(*last) != oldest);
+                }
+                seen.insert(request.actor, attempt);
             }
         }
         true
@@ -158,8 +155,11 @@ impl Inbox {
             if !is_duplicate(cx, id, pending.request()) {
                 return true;
             }
-            let name @ (actor, stamp) = pending.name();
-            match (last_stamp(cx, id, actor), answers.iter().find(|it| it.name == name)) {
+            let (actor, stamp) = pending.name();
+            match (
+                cx.store.journal(id).requests.get(actor),
+                answers.get(&actor).filter(|it| it.stamp == stamp),
+            ) {
                 (Some(last), Some(it)) if last == stamp => pending.answer(cx, responder, it.bytes.clone()),
                 (Some(_), _) => pending.decline(cx, Decline::AnswersLost),
                 (None, _) => {
@@ -283,13 +283,10 @@ impl Inbox {
     pub fn remember_answers(&mut self, now: Micros, id: JournalId, step: &Step) {
         let answers = &mut self.journals.get_mut(id).answers;
         for (actor, stamp, bytes) in &step.answers {
-            answers.retain(|it| it.name.0 != *actor);
-            answers.push(Stored {
-                name: (*actor, *stamp),
-                bytes: bytes.clone(),
-                applied_at: now,
-                absent_at: now,
-            });
+            answers.insert(
+                *actor,
+                Stored { stamp: *stamp, bytes: bytes.clone(), applied_at: now, absent_at: now },
+            );
         }
     }
 
@@ -303,8 +300,8 @@ impl Inbox {
     pub fn tick(&mut self, cx: &Context) {
         let (now, cap) = (cx.now().mono, wait_max(cx.config().transaction_time));
         for id in self.journals.ids(&|_, it| !it.answers.is_empty()) {
-            self.journals.get_mut(id).answers.retain_mut(|it| {
-                if cx.transport.health(it.name.0.member(), id.partition) != Health::Up {
+            self.journals.get_mut(id).answers.retain(|actor, it| {
+                if cx.transport.health(actor.member(), id.partition) != Health::Up {
                     it.absent_at = now;
                 }
                 let until = (cx.silent_from(it.absent_at) + ANSWERS_KEPT_FOR).min(it.applied_at + cap);
