@@ -1,4 +1,5 @@
 //! Single-threaded epoll RESP client: many connections, pipelining.
+use crate::routed::Routed;
 use crate::*;
 use mio::{net::TcpStream, Events, Interest, Poll, Token};
 use std::io::{Read, Write};
@@ -18,6 +19,7 @@ struct Conn {
 }
 
 /// One reply at `b[p..]`: (end, is_error, is_null), or None when it is not whole yet.
+/// An array counts as an error or as null if one of its elements does.
 fn reply(b: &[u8], p: usize) -> Option<(usize, bool, bool)> {
     let nl = b[p..].iter().position(|&c| c == b'\n')? + p;
     match b[p] {
@@ -34,6 +36,13 @@ fn reply(b: &[u8], p: usize) -> Option<(usize, bool, bool)> {
                 Some((e, false, false))
             }
         }
+        b'*' => {
+            let count: i64 = std::str::from_utf8(&b[p + 1..nl - 1]).ok()?.parse().ok()?;
+            (0..count).try_fold((nl + 1, false, count < 0), |(at, has_error, has_null), _| {
+                let (end, is_error, is_null) = reply(b, at)?;
+                Some((end, has_error || is_error, has_null || is_null))
+            })
+        }
         b'_' => Some((nl + 1, false, true)),
         _ => Some((nl + 1, false, false)),
     }
@@ -46,7 +55,7 @@ fn connect(addr: &str) -> std::io::Result<TcpStream> {
     Ok(TcpStream::from_std(tcp))
 }
 
-pub fn run(o: &Opt) -> Report {
+pub fn run(o: &Opt, mut routed: Option<Routed>) -> Report {
     let mut rng = Rng::new(std::process::id() as u64);
     let mut kg = KeyGen::new(o.keys, o.dist);
     // values: a ring of distinct random bodies
@@ -61,7 +70,17 @@ pub fn run(o: &Opt) -> Report {
                 std::process::exit(1)
             });
             poll.registry().register(&mut s, Token(i), Interest::READABLE | Interest::WRITABLE).unwrap();
-            Conn { s, out: vec![], off: 0, inb: vec![], pos: 0, pending: 0, t0: start, due: start, answered: start }
+            Conn {
+                s,
+                out: vec![],
+                off: 0,
+                inb: vec![],
+                pos: 0,
+                pending: 0,
+                t0: start,
+                due: start,
+                answered: start,
+            }
         })
         .collect();
     let mut hist = hdrhistogram::Histogram::<u64>::new_with_bounds(1, 120_000_000, 3).unwrap();
@@ -95,7 +114,7 @@ pub fn run(o: &Opt) -> Report {
             misses = 0;
             errs.clear();
         }
-        if o.ops == 0 && now >= end {
+        if o.ops == 0 && now >= end && routed.is_none() {
             break;
         }
         if o.ops > 0 && ops >= o.ops {
@@ -104,7 +123,7 @@ pub fn run(o: &Opt) -> Report {
         if dead == cs.len() {
             break;
         }
-        for c in cs.iter_mut() {
+        for (index, c) in cs.iter_mut().enumerate() {
             if c.pending > 0 || c.pos == usize::MAX {
                 continue;
             }
@@ -116,28 +135,37 @@ pub fn run(o: &Opt) -> Report {
             }
             c.out.clear();
             c.off = 0;
-            for _ in 0..o.pipeline {
-                let k = key16(kg.next(&mut rng));
-                if o.mix == Mix::Incr {
-                    c.out.extend_from_slice(b"*2\r\n$4\r\nINCR\r\n$4\r\nhits\r\n");
-                } else if o.mix == Mix::Limit {
-                    let script = "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], 1000) end return n";
-                    let _ = write!(c.out, "*4\r\n$4\r\nEVAL\r\n${}\r\n{script}\r\n$1\r\n1\r\n$5\r\nlimit\r\n", script.len());
-                } else if o.mix == Mix::Set {
-                    let v = &vals[issued as usize % vals.len()];
-                    let _ = write!(c.out, "*3\r\n$3\r\nSET\r\n$16\r\n");
-                    c.out.extend_from_slice(&k);
-                    let _ = write!(c.out, "\r\n${}\r\n", v.len());
-                    c.out.extend_from_slice(v);
-                    c.out.extend_from_slice(b"\r\n");
-                } else {
-                    let _ = write!(c.out, "*2\r\n$3\r\nGET\r\n$16\r\n");
-                    c.out.extend_from_slice(&k);
-                    c.out.extend_from_slice(b"\r\n");
+            if let Some(routed) = &mut routed {
+                let wanted = if now < end { o.pipeline } else { 0 };
+                c.pending = routed.append(index % o.addrs.len(), wanted, &mut rng, &mut c.out);
+            } else {
+                for _ in 0..o.pipeline {
+                    let k = key16(kg.next(&mut rng));
+                    if o.mix == Mix::Incr {
+                        c.out.extend_from_slice(b"*2\r\n$4\r\nINCR\r\n$4\r\nhits\r\n");
+                    } else if o.mix == Mix::Limit {
+                        let script = "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], 1000) end return n";
+                        let _ = write!(
+                            c.out,
+                            "*4\r\n$4\r\nEVAL\r\n${}\r\n{script}\r\n$1\r\n1\r\n$5\r\nlimit\r\n",
+                            script.len()
+                        );
+                    } else if o.mix == Mix::Set {
+                        let v = &vals[issued as usize % vals.len()];
+                        let _ = write!(c.out, "*3\r\n$3\r\nSET\r\n$16\r\n");
+                        c.out.extend_from_slice(&k);
+                        let _ = write!(c.out, "\r\n${}\r\n", v.len());
+                        c.out.extend_from_slice(v);
+                        c.out.extend_from_slice(b"\r\n");
+                    } else {
+                        let _ = write!(c.out, "*2\r\n$3\r\nGET\r\n$16\r\n");
+                        c.out.extend_from_slice(&k);
+                        c.out.extend_from_slice(b"\r\n");
+                    }
+                    issued += 1;
                 }
-                issued += 1;
+                c.pending = o.pipeline;
             }
-            c.pending = o.pipeline;
             c.t0 = if let Some(g) = gap {
                 let d = c.due;
                 c.due += g;
@@ -151,6 +179,10 @@ pub fn run(o: &Opt) -> Report {
                 Instant::now()
             };
             flush(c);
+        }
+        // The servers spend CPU time on every request that was sent, so each must be answered and counted.
+        if routed.is_some() && (dead > 0 || cs.iter().all(|c| c.pending == 0)) {
+            break;
         }
         // epoll rounds a wait up to a millisecond, which would count as latency: a paced client sleeps only if told to.
         let to = if gap.is_some() && !o.sleeps {
