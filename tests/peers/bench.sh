@@ -10,6 +10,7 @@ unset CARGO_TARGET_DIR
 
 (cd server-peers/kvload && cargo build --release --locked --quiet)
 server-peers/bench.py page
+server-peers/bench.py ring --write
 if [ "${ALL:-}" = 1 ]; then
   rocksdb=$(dirname "$(find /usr/lib -name librocksdb.so -print -quit)")
   (cd lsm-peers/system-rocksdb && ROCKSDB_LIB_DIR=$rocksdb ROCKSDB_INCLUDE_DIR=/usr/include cargo build --release --locked --quiet)

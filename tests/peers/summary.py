@@ -14,6 +14,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 BEGIN, END = "<!-- Written by tests/peers/summary.py. -->\n", "<!-- End of the written part. -->\n"
 PEERS = ("Valkey", "Kvrocks")
+SOURCE = r"^Measured on (\S+) at commit \w+, on ([^,]+),"
 
 Row = dict[str, str]
 
@@ -40,13 +41,15 @@ def table_after(words: str, results: str) -> list[Row]:
 def summary(page: str) -> str:
     """Each load counts against its stronger peer, which is the one with the lower ratio."""
     ranked = []
-    for title in re.findall(r"^## (.*)\n\n\| load \|", page, re.MULTILINE):
+    for title in re.findall(r"^###? (.*)\n\n\| load \|", page, re.MULTILINE):
         for row in table_after(f"## {title}\n", page):
             ratio, peer = min((number(row[f"{peer} / Kvorum"]), peer) for peer in PEERS if row[peer])
             ranked.append((ratio, f"{title[0].lower()}{title[1:]}: {row['load']} | {peer} | {ratio:.2f}"))
     ratios = [ratio for ratio, _ in ranked]
     lost_count = sum(ratio < 1 for ratio in ratios)
-    date, machine = find(r"^Measured on (\S+) at commit \w+, on ([^,]+),", page).groups()
+    # The two halves of the page may come from different runs.
+    runs = re.findall(SOURCE, page[find(SOURCE, page).start() :], re.MULTILINE)
+    date, machine = (" and ".join(sorted(set(values))) for values in zip(*runs))
     return f"""
 Kvorum needs more CPU time than the stronger of {" and ".join(PEERS)} in {lost_count} of {len(ratios)} loads.
 The [benchmarks](docs/reference/benchmarks.md) ran on {date}, on {machine}; `make bench` repeats them.

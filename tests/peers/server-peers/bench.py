@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Measures the server beside its peers. README.md has the method and the environment variables.
 
-  bench.py page             measures what a stranger would, and writes docs/reference/benchmarks.md, its chart and the README
+  bench.py page             measures `--mode redis`, and writes its part of docs/reference/benchmarks.md, the chart and the README
+  bench.py ring --write     measures the sharded ring, and writes its part of that page and the README
+  bench.py ring [ROW ...]   only prints these rows of the ring, by default all; `ring --help` has their names and more flags
   bench.py run [GROUP ...]  measures these special loads, by default all but kvrocks-fill, and keeps their figures
   bench.py write            puts the last figures into RESULTS.md; groups that were not measured here keep their rows
   bench.py engines          runs ../lsm-peers, and puts its table into RESULTS.md
@@ -11,6 +13,7 @@ A run that cannot prove its conditions fails.
 
 from __future__ import annotations
 
+import argparse
 import signal
 import subprocess
 import sys
@@ -24,13 +27,16 @@ import large
 import moving
 import page
 import resident
+import ring
 import stock
 import strong
 import users
 import zones
+from comparison import ROUND_COUNT
 from results import Group, circumstances, measure_and_keep, table
 from setting import KVLOAD, KVORUM, ROOT, RUN, SCALE, peer_program
 
+PAGE = "docs/reference/benchmarks.md"
 END = "<!-- End of the written part. -->\n"
 ENGINE_FLAGS = "--engines rocksdb,fjall,kvorum --groups random,sync --keys 1000000 --reads 200000 --cap-secs 2 --rounds 3"
 
@@ -97,9 +103,31 @@ def write_page() -> None:
     prepare(*stock.PEERS)
     about = circumstances(*stock.PEERS)
     tables = stock.measure()
-    print(text := page.text(tables, about))
-    write("docs/reference/benchmarks.md", "page", lambda _: text)
+    print(text := page.stock_text(tables, about))
+    write(PAGE, "page", lambda written: page.with_stock(written, text))
     (ROOT / "docs/reference/benchmarks.svg").write_text(page.chart(tables[0]), encoding="utf-8")
+
+
+def measure_ring(arguments: list[str]) -> None:
+    parser = argparse.ArgumentParser(prog="bench.py ring", epilog=f"The rows are: {' '.join(ring.ROW_NAMES)}")
+    parser.add_argument("rows", nargs="*", metavar="ROW", default=["*"], help="a name, or a pattern such as 'strong-*'")
+    parser.add_argument("--no-kvrocks", action="store_true", help="compare with Valkey alone")
+    parser.add_argument("--partitions", type=int, help="of the strong ring, instead of the server's default")
+    parser.add_argument("--nodes", type=int, nargs="+", default=ring.SIZES, help="the sizes of the rows nodes-*")
+    parser.add_argument("--rounds", type=int, default=ROUND_COUNT, help="how many rounds a median is taken of")
+    parser.add_argument("--write", action="store_true", help="measure all rows, and put them into the page")
+    asked = parser.parse_args(arguments)
+    if asked.write and len(arguments) > 1:
+        parser.error("--write takes no other argument, because the page has all rows and states their method")
+    if asked.rounds < 1 or min(asked.nodes) < 3:
+        parser.error("it takes at least one round and three nodes")
+    plan = ring.Plan(ring.rows_like(asked.rows), not asked.no_kvrocks, asked.partitions, sorted(set(asked.nodes)), asked.rounds)
+    peers = ("valkey-server", "kvrocks") if plan.has_kvrocks else ("valkey-server",)
+    prepare(*peers)
+    about, results = circumstances(*peers), ring.measure(plan)
+    print(f"{KVORUM} beside {about['peer']}\n\n{page.ring_figures(results)}")
+    if asked.write:
+        write(PAGE, "page", lambda written: page.with_ring(written, page.ring_text(results, about)))
 
 
 def engines_table() -> str:
@@ -119,6 +147,8 @@ def main(arguments: list[str]) -> None:
         write("tests/peers/RESULTS.md", "write", lambda written: table(GROUPS, written))
     elif arguments == ["page"]:
         write_page()
+    elif arguments[:1] == ["ring"]:
+        measure_ring(arguments[1:])
     elif arguments == ["engines"]:
         write("tests/peers/RESULTS.md", "engines", lambda _: engines_table())
     else:

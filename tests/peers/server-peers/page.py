@@ -3,15 +3,35 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from html import escape
 
-from stock import KVORUM, KVROCKS, VALKEY, Cost, Table
+import ring
+from comparison import KVORUM, KVROCKS, VALKEY, Cost, Table
 
 PEERS = (VALKEY, KVROCKS)
+# The written part of the page has two halves, each of which can be rewritten alone. The second begins here.
+RING_HEADING = "## The sharded ring\n"
 COLORS = {VALKEY: "#4c6ef5", KVROCKS: "#e8590c"}
 # The chart has a logarithmic axis from 1/8 to 8. A bar beyond that is cut, and its label tells the ratio.
 DOUBLINGS, DOUBLING_WIDTH, AXIS_X, TOP, ROW_HEIGHT = 3, 70, 510, 64, 24
+
+RING_METHOD = f"""\
+The peers are **Valkey Cluster** and a **cluster of Kvrocks**. Each has three primaries with two replicas each, so every side
+keeps three copies of a key. All nine Valkeys sync each write, Kvrocks does not sync, and neither waits for a replica.
+
+- **Clients route by slot**, by the side's `CLUSTER SLOTS`, over {ring.CONNECTIONS_EACH} connections to each node or primary.
+  They pick at random among {ring.KEY_COUNT:,} keys, which are spread over the slots and exist before the first round.
+  Values are 3 random bytes. `MGET` picks among {ring.KEY_COUNT // 10:,} hash tags.
+  BullMQ has one hash tag, and asks its master.
+- **The strong ring** is `--mode strong`, at its port for cluster clients. **The available ring** is the default mode, at its
+  ordinary port. Their nodes have `{" ".join(ring.FLAGS)}`.
+- **A round** of a command lasts {ring.ROUND_SECS:g} seconds on three nodes, and longer in proportion on more.
+  A warm-up comes before the first. An error reply or a missing key fails the run."""
+MORE_NODES = f"""\
+CPU time of all servers for one request, with {ring.CONNECTIONS_EACH} connections to each node. At each size the two rings take
+turns with as many Valkeys. Those form a cluster without replicas, so they sync one copy of a write where a ring syncs three.
+They are there for the last column: they show what more processes on the same cores change by themselves."""
 
 
 def rounded(value: float) -> float:
@@ -30,14 +50,55 @@ def cells(row: Mapping[str, Cost]) -> list[str]:
     return [*shown, *(f"**{ratio(row, peer):.2f}**" if peer in row else "" for peer in PEERS)]
 
 
-def text(tables: Sequence[Table], about: Mapping[str, str]) -> str:
+def markdown(head: Sequence[str], rows: Iterable[Sequence[str]], text_columns: int = 1) -> str:
+    alignment = ["---" if at < text_columns else "--:" for at in range(len(head))]
+    return "\n".join(f"| {' | '.join(line)} |" for line in (head, alignment, *rows))
+
+
+def beside_peers(table: Table, level: str) -> str:
     head = ["load", KVORUM, *PEERS, *(f"{peer} / {KVORUM}" for peer in PEERS)]
-    lines = []
-    for table in tables:
-        lines += [f"## {table.title}", "", f"| {' | '.join(head)} |", "| --- " + "| --: " * (len(head) - 1) + "|"]
-        lines += [*(f"| {name} | {' | '.join(cells(row))} |" for name, row in table.rows.items()), ""]
-    lines.append(f"Measured on {about['date']} at commit {about['commit'][:8]}, on {about['machine']}; {about['peer']}.")
-    return "\n".join(lines)
+    return f"{level} {table.title}\n\n" + markdown(head, ([name, *cells(row)] for name, row in table.rows.items()))
+
+
+def by_size(tables: Mapping[int, Table]) -> str:
+    """One table of what each side costs at each number of nodes."""
+    least, most = min(tables), max(tables)
+    rows = []
+    for load, sides in tables[least].rows.items():
+        for side in sides:
+            micros = {size: rounded(table.rows[load][side].micros) for size, table in tables.items()}
+            rows.append([load, side, *(f"{it:,g} µs" for it in micros.values()), f"**{micros[most] / micros[least]:.2f}**"])
+    return markdown(["request", "servers", *(f"{size} nodes" for size in tables), f"{most} nodes / {least}"], rows, 2)
+
+
+def source(about: Mapping[str, str]) -> str:
+    return f"Measured on {about['date']} at commit {about['commit'][:8]}, on {about['machine']}; {about['peer']}."
+
+
+def stock_text(tables: Sequence[Table], about: Mapping[str, str]) -> str:
+    return "\n\n".join([*(beside_peers(table, "##") for table in tables), source(about)])
+
+
+def ring_figures(results: ring.Results) -> str:
+    """What was measured, without the method."""
+    counts = (f"The {name} has {count:,} partitions." for name, count in results.partition_counts.items())
+    parts = [" ".join(counts), *(beside_peers(table, "###") for table in results.tables)]
+    if results.sizes:
+        parts += ["### More nodes", MORE_NODES, by_size(results.sizes)]
+    return "\n\n".join(filter(None, parts))
+
+
+def ring_text(results: ring.Results, about: Mapping[str, str]) -> str:
+    return "\n".join([RING_HEADING, RING_METHOD, "", ring_figures(results), "", source(about)])
+
+
+def with_stock(written: str, text: str) -> str:
+    _, heading, rest = written.partition(RING_HEADING)
+    return f"{text}\n\n{heading}{rest}".strip()
+
+
+def with_ring(written: str, text: str) -> str:
+    return f"{written.partition(RING_HEADING)[0].strip()}\n\n{text}"
 
 
 def label(x: float, y: float, words: str, anchor: str, color: str = "#212529", size: int = 12) -> str:

@@ -14,19 +14,23 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from typing import Any
 
 from setting import FIRST_PORT, HERE, KVORUM, RUN, peer_program
 
-# For clients, HTTP, other nodes, and the relay in front of that.
-PORTS_EACH = 4
+# For clients, HTTP, other nodes, the relay in front of that, and two for cluster clients.
+PORTS_EACH = 6
 PATIENCE_SECS = 300
 # A server is idle when it takes less than this share of a core for so long.
 IDLE_CORES = 0.025
 IDLE_SECS = 0.25
 
+# Its shape depends on the command.
+Reply = Any
+
 
 class Client:
-    """One connection, for commands whose reply is a line or a string."""
+    """One connection."""
 
     def __init__(self, port: int) -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=60)
@@ -38,7 +42,7 @@ class Client:
         self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts))
 
     def ask(self, *words: str | bytes) -> str:
-        """The first line of the reply, with its sign."""
+        """The first line of the reply, with its sign. The reply must be a line or a string."""
         self.send(*words)
         line = self.replies.readline().decode().strip()
         if not line:
@@ -46,6 +50,22 @@ class Client:
         if line.startswith("$") and line != "$-1":
             self.replies.read(int(line[1:]) + 2)
         return line
+
+    def value(self, *words: str) -> Reply:
+        """The whole reply of a command that must succeed, as text, numbers and lists."""
+        self.send(*words)
+        return self.read_value()
+
+    def read_value(self) -> Reply:
+        line = self.replies.readline().decode().strip()
+        sign, rest = line[:1], line[1:]
+        if sign in ("", "-"):
+            raise ConnectionError(rest or "the server closed the connection")
+        if sign == "*":
+            return [self.read_value() for _ in range(int(rest))]
+        if sign == "$":
+            return None if rest == "-1" else self.replies.read(int(rest) + 2)[:-2].decode()
+        return int(rest) if sign == ":" else rest
 
     def write(self, *words: str | bytes) -> None:
         """Sends a command that must succeed."""
@@ -187,7 +207,7 @@ class Kvorum(Server):
         """With a size of memory it has one shard, and without one the default of both."""
         super().__init__(name, place)
         self.flags = ["--memory", f"{memory_mib}M", "--shards", "1", *flags] if memory_mib else list(flags)
-        self.admin_port, self.peer_port = self.port + 1, self.port + 2
+        self.admin_port, self.peer_port, self.cluster_port = self.port + 1, self.port + 2, self.port + 4
 
     def command(self) -> list[str]:
         ports = {"listen": self.port, "admin": self.admin_port, "peer": self.peer_port}
@@ -216,9 +236,11 @@ class Kvorum(Server):
 
 
 class Valkey(Server):
+    flags: Sequence[str] = ()
+
     def command(self) -> list[str]:
         log = ["--save", "", "--appendonly", "yes", "--appendfsync", "everysec"]
-        return [peer_program("valkey-server"), "--bind", "127.0.0.1", "--port", str(self.port), *log]
+        return [peer_program("valkey-server"), "--bind", "127.0.0.1", "--port", str(self.port), *log, *self.flags]
 
 
 class Kvrocks(Server):

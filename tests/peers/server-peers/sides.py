@@ -27,6 +27,10 @@ class Side:
         with self.client() as client:
             return client.ask(*words)
 
+    def port_for(self, tag: str) -> int:
+        """Where a client sends the commands on keys with this hash tag."""
+        return self.asked.port
+
     def run_client(self, *command: str) -> str:
         """Returns what a program prints. If the servers are kept on some cores, it runs on the others."""
         pin = ["taskset", "-c", ",".join(map(str, CLIENT_CORES))] if self.asked.cores else []

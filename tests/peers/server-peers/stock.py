@@ -1,52 +1,25 @@
-"""What a stranger would measure: the list of `valkey-benchmark`, and BullMQ. docs/reference/benchmarks.md has the method."""
+"""`--mode redis` under the list of `valkey-benchmark`, and under BullMQ. docs/reference/benchmarks.md has the method."""
 
 from __future__ import annotations
 
 import contextlib
 import hashlib
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
 from functools import partial
-from statistics import median
 
-from figure import tell
+from comparison import KVORUM, KVROCKS, VALKEY, Cost, Load, Sides, Table, compare
 from servers import Kvorum, Kvrocks, Valkey
-from setting import ROOT, ROUNDS, scaled
+from setting import ROOT, scaled
 from sides import Side, kvorum_nodes, running
 
 PEERS = ("valkey-server", "kvrocks")
-KVORUM, VALKEY, KVROCKS = "Kvorum", "Valkey", "Kvrocks"
 MEMORY, REDIS = ("--memory", "1G"), ("--mode", "redis")
 NUMBER, KEY_COUNT = "__rand_int__", 100_000
 PIPELINE, CLIENTS = 16, 50
 # The requests of a plain command in a round. A dearer command is sent so many times less often.
 REQUESTS, JOBS, BACKLOG = 64_000, 3_000, 100_000
 SCRIPTS = ("return 1", "for i = 1, 100 do redis.call('HGET', KEYS[1], 'field') end")
-
-Sides = Mapping[str, Side]
-
-
-@dataclass(frozen=True)
-class Cost:
-    """Of one request or job."""
-
-    micros: float
-    rate: float
-
-
-@dataclass(frozen=True)
-class Load:
-    name: str
-    measure: Callable[[Side], Cost]
-    peers: Sequence[str] = (VALKEY, KVROCKS)
-
-
-@dataclass(frozen=True)
-class Table:
-    title: str
-    # By the name of a load, and then of a side.
-    rows: dict[str, dict[str, Cost]]
 
 
 def cost_of(side: Side, count: int, work: Callable[[], float]) -> Cost:
@@ -88,7 +61,8 @@ def fill_collections(side: Side) -> None:
 
 
 def bullmq(side: Side, action: str, queue: str, count: int) -> Cost:
-    words = (action, f"redis://127.0.0.1:{side.asked.port}/{side.database}", queue, str(count))
+    """All keys of its queues have the hash tag `jobs`."""
+    words = (action, f"redis://127.0.0.1:{side.port_for('jobs')}/{side.database}", queue, str(count))
     return cost_of(side, count, lambda: float(side.run_client("node", str(ROOT / "tests/clients/queues/rate.mjs"), *words)))
 
 
@@ -137,26 +111,11 @@ OTHERS = [
 ]
 # BullMQ refuses the version that Kvrocks reports.
 QUEUE = [
-    Load("BullMQ: `addBulk`", partial(bullmq, action="add", queue="mail", count=scaled(JOBS)), [VALKEY]),
-    Load("BullMQ: a worker", partial(bullmq, action="work", queue="mail", count=scaled(JOBS)), [VALKEY]),
+    Load("BullMQ: `addBulk`", partial(bullmq, action="add", queue="mail", count=scaled(JOBS)), [KVROCKS]),
+    Load("BullMQ: a worker", partial(bullmq, action="work", queue="mail", count=scaled(JOBS)), [KVROCKS]),
 ]
-DRAIN = Load("BullMQ: `drain` of 100,000", drain, [VALKEY])
+DRAIN = Load("BullMQ: `drain` of 100,000", drain, [KVROCKS])
 REPLICATED = [load for load in LIST if load.name.split()[0] in ("`LPUSH`", "`HSET`", "`ZADD`", "`LRANGE_100`", "`MSET`")]
-
-
-def compare(title: str, sides: Sides, loads: Sequence[Load]) -> Table:
-    """Each round goes through all loads, and in each load the sides take turns."""
-    rounds: dict[str, dict[str, list[Cost]]] = {load.name: {name: [] for name in (KVORUM, *load.peers)} for load in loads}
-    for _ in range(min(ROUNDS, 3)):
-        for load in loads:
-            for name, costs in rounds[load.name].items():
-                costs.append(load.measure(sides[name]))
-            tell(f"{load.name}: " + ", ".join(f"{name} {it[-1].micros:.1f} µs" for name, it in rounds[load.name].items()))
-
-    def middle(costs: list[Cost]) -> Cost:
-        return Cost(median(cost.micros for cost in costs), median(cost.rate for cost in costs))
-
-    return Table(title, {load: {name: middle(costs) for name, costs in row.items()} for load, row in rounds.items()})
 
 
 @contextlib.contextmanager
@@ -198,13 +157,8 @@ def measure() -> list[Table]:
         for side in (own, *others.values()):
             fill_collections(side)
         tables = [compare("One node, `--mode redis`", {KVORUM: own, **others}, [*STRINGS, *LIST, *OTHERS, *QUEUE, DRAIN])]
-    with peers(3) as others:
-        with kvorum_nodes(3, *MEMORY, mode=REDIS, cores=()) as own:
-            fill(own)
-            own.asked = leader_of(own)
-            tables.append(compare("Three nodes, `--mode redis`", {KVORUM: own, **others}, [*STRINGS, *REPLICATED, *QUEUE]))
-        with kvorum_nodes(3, *MEMORY, cores=()) as own:
-            for own.database, kind, loads in ((0, "available", STRINGS), (1, "strong", [*STRINGS, *QUEUE])):
-                fill(own)
-                tables.append(compare(f"Three nodes, sharded, {kind} database", {KVORUM: own, **others}, loads))
+    with peers(3) as others, kvorum_nodes(3, *MEMORY, mode=REDIS, cores=()) as own:
+        fill(own)
+        own.asked = leader_of(own)
+        tables.append(compare("Three nodes, `--mode redis`", {KVORUM: own, **others}, [*STRINGS, *REPLICATED, *QUEUE]))
     return tables
