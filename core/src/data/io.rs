@@ -124,7 +124,11 @@ pub fn wanted_by(request: &Request) -> Option<Wanted<'_>> {
 /// The key that a message of another node is about.
 #[inline]
 pub fn wanted_by_input(input: &Input) -> Option<Wanted<'_>> {
-    let Input::Message { message, .. } = input else { return None };
+    if let Input::Message { message, .. } = input { wanted_by_message(message) } else { None }
+}
+
+#[inline]
+pub(super) fn wanted_by_message(message: &DataMessage) -> Option<Wanted<'_>> {
     match message {
         DataMessage::Write(write) => Some((write.keyspace, &write.key, true)),
         DataMessage::Read(read) => Some((read.keyspace, &read.key, false)),

@@ -3,10 +3,10 @@
 mod views;
 
 use super::client::{Client, Refusal, Request, RequestId};
-use super::context::{Context, IN_FLIGHT_MAX};
+use super::context::{Context, Envelope, IN_FLIGHT_MAX};
 use super::gate::{self, Gate};
 use super::gc::Unconfirmed;
-use super::io::{Config, Input, Output, StepJob, Wanted, WorkDone};
+use super::io::{Config, Input, Output, StepJob, Wanted, WorkDone, wanted_by_message};
 use super::journal::{self, Tools};
 use super::parts::Parts;
 use super::pending::PartId;
@@ -18,7 +18,7 @@ use crate::lsm::{self, BlockCache};
 use crate::message::{DataMessage, JournalHistory};
 use crate::ring::ClusterView;
 use crate::storage::Storage;
-use alloc::sync::Arc;
+use alloc::{sync::Arc, vec::Vec};
 
 /// Lends a shard for a moment, each time that a job needs a record. If it does not, the job stops.
 pub type ShardLock<'a> = dyn FnMut(&mut dyn FnMut(&mut Shard)) + 'a;
@@ -60,6 +60,7 @@ impl Shard {
                 self.parts.journals.on_hung_up(first, last);
             }
             Input::Job(job) => self.parts.journals.on_job_done(&mut self.cx, job),
+            Input::Message { from, message: DataMessage::Bundle(parts), .. } => self.on_bundle(from, parts),
             Input::Message { from, partition, message } => self.on_message(from, partition, message),
             Input::View(view) => self.on_view(view),
             Input::Log(done) => self.on_durable(|store| store.on_log(done)),
@@ -189,6 +190,9 @@ impl Shard {
         if self.parts.journals.is_due() && !core::mem::replace(&mut self.awaits_steps, true) {
             return Some(Output::MakeSteps);
         }
+        if let Some(bundle) = self.cx.poll_bundles() {
+            return Some(bundle);
+        }
         self.cx.timers.trim(|op, part| !self.parts.get(part).has_op(op));
         self.cx.poll_store()
     }
@@ -205,6 +209,17 @@ impl Shard {
         let Request { keyspace, came_at, deadline, since, presence, op } = request;
         self.parts.on_request(&mut self.cx, Client { id, keyspace, came_at, deadline, since, presence }, op);
     }
+
+    fn on_bundle(&mut self, from: MemberId, parts: Vec<(PartitionId, DataMessage)>) {
+        let mut rest = parts.into_iter();
+        for done in 0.. {
+            self.cx.prefetch_inputs(done, rest.as_slice(), |(_, part)| wanted_by_message(part));
+            let Some((partition, message)) = rest.next() else { return };
+            self.on_message(from, partition, message);
+        }
+    }
+
+    #[inline]
     fn on_message(&mut self, from: MemberId, partition: PartitionId, message: DataMessage) {
         if self.gate.holds_messages() {
             self.gate.hold_message(from, partition, message);
@@ -298,7 +313,14 @@ impl Shard {
             cx.repeat(timer);
         }
         while let Some((partition, message)) = cx.take_loopback() {
-            parts.handle(cx, cx.me(), partition, message);
+            match message {
+                DataMessage::Journal(packet) => parts.journals.on_message(
+                    cx,
+                    Envelope { from: cx.me(), partition, op: packet.op },
+                    packet,
+                ),
+                message => parts.handle(cx, cx.me(), partition, message),
+            }
         }
     }
 }

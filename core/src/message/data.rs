@@ -8,7 +8,7 @@ mod codec;
 pub(super) use codec::{read_members, read_refused, refused, write_members};
 
 use super::journal::JournalPacket;
-use crate::base::{Epoch, KeyspaceId, MemberId};
+use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId};
 use crate::version::{Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -355,7 +355,13 @@ pub enum DataMessage {
     Pressure { steps: u8 },
     /// About the journal of a strong keyspace's partition.
     Journal(JournalPacket),
+    /// The small messages of one turn for one peer, in their order, each with its partition. None of them is a
+    /// bundle. Since protocol 7.
+    Bundle(Vec<(PartitionId, DataMessage)>),
 }
+
+/// A message counts as large from this size on.
+pub const LARGE_BYTES_MIN: usize = 1 << 10;
 
 impl DataMessage {
     /// A number for its kind, as in trace events: add, never change. An answer has an even one, its question the odd one before it.
@@ -382,6 +388,7 @@ impl DataMessage {
             DataMessage::SumsTold { .. } => 36,
             DataMessage::Pressure { .. } => 49,
             DataMessage::Journal(message) => message.kind(),
+            DataMessage::Bundle(_) => 62,
         }
     }
     /// The operation that it belongs to, as its asker names it (the sender of a question, the receiver of an answer);
@@ -408,7 +415,7 @@ impl DataMessage {
             | DataMessage::SumsAsked { op, .. }
             | DataMessage::SumsTold { op, .. } => *op,
             DataMessage::Journal(message) => message.op,
-            DataMessage::Pressure { .. } => 0,
+            DataMessage::Pressure { .. } | DataMessage::Bundle(_) => 0,
         }
     }
     /// About how many bytes it takes on a wire: for bounds and throttles.
@@ -423,8 +430,37 @@ impl DataMessage {
                 cells.iter().map(|cell| 16 + cell.key.len() + cell.cell.len()).sum::<usize>() + 64
             }
             DataMessage::Pull(_, held) => 64 + held.len() * size_of::<TreeSums>(),
+            DataMessage::Read(Read { key, .. }) => 64 + key.len(),
             DataMessage::Journal(message) => message.weight(),
+            DataMessage::Bundle(parts) => parts.iter().map(|(_, part)| part.weight()).sum(),
             _ => 64,
         }
+    }
+
+    /// Its weight, if it may be a part of a [`DataMessage::Bundle`]: it is small, and of a kind that requests of
+    /// clients cause.
+    #[inline]
+    pub fn weight_in_bundle(&self) -> Option<usize> {
+        use DataMessage::*;
+        let is_frequent = matches!(
+            self,
+            Write(_)
+                | WriteAnswer { .. }
+                | Read(_)
+                | ReadAnswer { .. }
+                | Forward(_)
+                | ForwardAnswer { .. }
+                | Journal(_)
+        );
+        is_frequent.then(|| self.weight()).filter(|bytes| *bytes < LARGE_BYTES_MIN)
+    }
+
+    /// The parts of a bundle, or else the message itself, which is about that partition.
+    pub fn parts(&self, partition: PartitionId) -> impl Iterator<Item = (PartitionId, &DataMessage)> {
+        let (parts, whole) = match self {
+            DataMessage::Bundle(parts) => (&parts[..], None),
+            _ => (&[][..], Some((partition, self))),
+        };
+        parts.iter().map(|(partition, part)| (*partition, part)).chain(whole)
     }
 }

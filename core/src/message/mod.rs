@@ -16,8 +16,9 @@ pub use control::{
     SUSPICION_COUNT_MAX, StartMark, Suspicion, Word,
 };
 pub use data::{
-    Before, DataMessage, Forward, ForwardAnswer, Listing, OpId, PAGE_COUNT_MAX, PagedCell, Position, Pull,
-    Read, ReadAnswer, Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeSums, Write, WriteAnswer,
+    Before, DataMessage, Forward, ForwardAnswer, LARGE_BYTES_MIN, Listing, OpId, PAGE_COUNT_MAX, PagedCell,
+    Position, Pull, Read, ReadAnswer, Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeSums,
+    Write, WriteAnswer,
 };
 pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, Hello, Protocols, frame_bytes, split_frame};
 pub use introduction::{Expected, Introduction};
@@ -51,17 +52,29 @@ pub enum PeerMessage {
 pub const DATA_KIND_FIRST: u32 = 256;
 
 impl PeerMessage {
-    /// What trace events say of it: its kind, about how many bytes it has, and the operation that it belongs to (2).
-    pub fn traced(&self) -> [u32; 4] {
-        let (kind, bytes, op) = match self {
-            PeerMessage::Control(message) => (u32::from(message.kind()), 0, 0),
-            PeerMessage::Data { message, .. } => {
-                (DATA_KIND_FIRST + u32::from(message.kind()), message.weight() as u32, message.op())
-            }
+    /// What trace events say of it, or of each part of a bundle: its id, its kind, about how many bytes it has, and the
+    /// operation that it belongs to (2). The ids count from that of the whole.
+    pub fn traced(&self, id: u64) -> impl Iterator<Item = (u64, [u32; 4])> {
+        let (control, parts) = match self {
+            PeerMessage::Control(message) => (Some([u32::from(message.kind()), 0, 0, 0]), None),
+            PeerMessage::Data { partition, message } => (None, Some(message.parts(*partition))),
         };
-        let [low, high] = split(op);
-        [kind, bytes, low, high]
+        let parts = parts.into_iter().flatten().map(|(_, part)| {
+            let [low, high] = split(part.op());
+            [DATA_KIND_FIRST + u32::from(part.kind()), part.weight() as u32, low, high]
+        });
+        (0..).map(move |number| id.wrapping_add(number)).zip(control.into_iter().chain(parts))
     }
+
+    /// How many ids it takes: see [`PeerMessage::traced`].
+    #[inline]
+    pub fn id_count(&self) -> u64 {
+        match self {
+            PeerMessage::Data { message: DataMessage::Bundle(parts), .. } => parts.len() as u64,
+            _ => 1,
+        }
+    }
+
     /// Appends the message's bytes.
     pub fn encode(&self, bytes: &mut Vec<u8>) {
         match self {

@@ -24,7 +24,7 @@ pub use problems::{
 };
 pub use readiness::{Links, why_unavailable, why_unready};
 pub use remedy::Remedy;
-pub use route::{Addressee, Wanted, addressee, shard_of, told, wanted};
+pub use route::{Wanted, deliver, shard_of, told, wanted};
 
 use crate::base::{MemberId, Micros, Now, PartitionId, ShardIndex};
 use crate::control::{self, Assignment, Control, Departure, Destination, Notice};
@@ -221,13 +221,14 @@ impl Node {
         }
     }
     fn on_message(&mut self, from: Option<MemberId>, message: PeerMessage) {
-        let to = addressee(&message, self.shards.len() as u8);
-        match (to, message, from) {
-            (Addressee::Control, PeerMessage::Control(message), from) => {
+        match (message, from) {
+            (PeerMessage::Control(message), from) => {
                 self.control.handle(self.now, control::Input::Message { from, message });
             }
-            (Addressee::Shard(index), PeerMessage::Data { partition, message }, Some(from)) => {
-                self.shard(index, data::Input::Message { from, partition, message });
+            (PeerMessage::Data { partition, message }, Some(from)) => {
+                deliver(from, partition, message, self.shards.len() as u8, |index, input| {
+                    self.shard(index, input)
+                });
             }
             _ => {} // Only members speak about data.
         }

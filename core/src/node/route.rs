@@ -1,27 +1,31 @@
 //! Routing within a node: which machine takes a message, a request or an output. The simulator's [`Node`](super::Node)
 //! and the threads of the native server share it.
 
-use crate::base::{PartitionId, ShardIndex};
+use crate::base::{MemberId, PartitionId, ShardIndex};
 use crate::control::{self, Destination, Notice};
 use crate::data::{self, Op, Request, ToControl};
-use crate::message::{ControlMessage, PeerMessage};
+use crate::message::{ControlMessage, DataMessage};
 use crate::ring::ClusterView;
 use alloc::sync::Arc;
 
-/// Who within a node a message or request is for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Addressee {
-    /// The control plane.
-    Control,
-    /// One of the shards.
-    Shard(ShardIndex),
-}
-
-/// For whom a peer's message is, on a node with `shard_count` shards.
-pub fn addressee(message: &PeerMessage, shard_count: u8) -> Addressee {
+/// Hands a peer's message to its shard, on a node with `shard_count` shards. A bundle is taken apart if it is for
+/// several, as when its sender has fewer shards.
+#[inline]
+pub fn deliver(
+    from: MemberId,
+    partition: PartitionId,
+    message: DataMessage,
+    shard_count: u8,
+    mut take: impl FnMut(ShardIndex, data::Input),
+) {
+    let shard_of = |partition| ShardIndex::of(partition, shard_count);
+    let mut take =
+        |(partition, message)| take(shard_of(partition), data::Input::Message { from, partition, message });
     match message {
-        PeerMessage::Control(_) => Addressee::Control,
-        PeerMessage::Data { partition, .. } => Addressee::Shard(ShardIndex::of(*partition, shard_count)),
+        DataMessage::Bundle(parts) if parts.iter().any(|part| shard_of(part.0) != shard_of(partition)) => {
+            parts.into_iter().for_each(take)
+        }
+        message => take((partition, message)),
     }
 }
 

@@ -73,14 +73,17 @@ impl Electorate {
         !self.mute.contains(&member) && !self.is_learner(member)
     }
     /// Whether those who agree decide.
+    #[inline]
     pub fn is_decided(&self, agrees: impl Fn(MemberId) -> bool) -> bool {
         let (votes, needed) = self.within_reach(agrees);
         votes >= needed
     }
     /// Votes that can be had and votes needed, of the set that lacks most.
+    #[inline]
     pub fn within_reach(&self, is_there: impl Fn(MemberId) -> bool) -> (u8, u8) {
+        // Learners are only among `next`, which is not counted while it has any.
         let votes_of = |set: &[MemberId]| {
-            let counts = |member: &&MemberId| self.counts(**member) && is_there(**member);
+            let counts = |member: &&MemberId| !self.mute.iter().any(|it| it == *member) && is_there(**member);
             (set.iter().filter(counts).count() as u8, set.len() as u8 / 2 + 1)
         };
         let votes = votes_of(&self.voters);

@@ -17,7 +17,7 @@ use crate::shared::access::Challenge;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Greeted;
 use kvorum_core::message::{
-    ControlMessage, DataMessage, Frame, Hello, PeerMessage, encode_frames, split_frame,
+    ControlMessage, DataMessage, Frame, Hello, LARGE_BYTES_MIN, PeerMessage, encode_frames, split_frame,
 };
 use kvorum_core::ring::{ClusterView, Member};
 use std::io::ErrorKind;
@@ -28,8 +28,6 @@ use std::sync::Arc;
 const QUEUE_BYTES_MAX: usize = 8 << 20;
 /// While there is no connection less is kept: most of it is stale when there is one.
 const QUEUE_BYTES_UNCONNECTED: usize = 256 << 10;
-/// A message about available keys counts as large from this size on.
-const BULK_BYTES_MIN: usize = 1 << 10;
 /// Most messages for an address that wait until it is known who answers there.
 const ADDRESSED_COUNT_MAX: usize = 1_024;
 /// First pause before connecting again.
@@ -95,8 +93,10 @@ impl Purpose {
     #[inline]
     pub fn of(message: &PeerMessage) -> Purpose {
         match message {
-            PeerMessage::Data { message: DataMessage::Journal(_), .. } => Purpose::Messages,
-            PeerMessage::Data { message, .. } if message.weight() >= BULK_BYTES_MIN => Purpose::Bulk,
+            PeerMessage::Data { message: DataMessage::Journal(_) | DataMessage::Bundle(_), .. } => {
+                Purpose::Messages
+            }
+            PeerMessage::Data { message, .. } if message.weight() >= LARGE_BYTES_MIN => Purpose::Bulk,
             _ => Purpose::Messages,
         }
     }

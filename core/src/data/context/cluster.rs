@@ -6,7 +6,7 @@ use super::Context;
 use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId, ShardIndex};
 use crate::data::client::Refusal;
 use crate::data::store::{JournalId, Until, key, partitions_of};
-use crate::quorum::{Plan, Purpose};
+use crate::quorum::{Electorate, Plan, Purpose};
 use crate::ring::{ClusterView, Durability, Folder, Keyspace, Mode, PartitionState};
 use crate::version::{Hlc, Resolve, SKEW_MS_MAX};
 use alloc::{sync::Arc, vec::Vec};
@@ -85,6 +85,13 @@ impl Context {
             false => (id.partition, self.store.engine_key_of(id, key)),
         }
     }
+
+    /// The acceptors of a partition's journals. An owner that is refilling a lost store is asked, and does not count.
+    #[inline]
+    pub fn electorate(&self, partition: PartitionId) -> &Arc<Electorate> {
+        self.electorates.of(partition)
+    }
+
     /// A majority of a partition's owners.
     pub fn votes_needed(&self, partition: PartitionId) -> u8 {
         self.partition(partition).owners.len() as u8 / 2 + 1

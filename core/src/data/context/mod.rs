@@ -4,9 +4,12 @@
 //! change only the store, the timers, the counters, the trace and what is known of the peers, and it can put out messages
 //! and replies. `repair` also publishes what this node lacks, in [`Context::status`].
 
+mod bundles;
 mod cluster;
+mod electorates;
 mod garbage;
 mod merging;
+mod peer_clocks;
 mod peers;
 mod pressure;
 mod status;
@@ -30,7 +33,10 @@ use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView};
 use crate::version::{Hlc, Stamp};
 use alloc::vec::Vec;
 use alloc::{collections::VecDeque, sync::Arc};
+use bundles::Bundles;
 use bytes::Bytes;
+use electorates::Electorates;
+use peer_clocks::PeerClocks;
 use pressure::Pressures;
 use status::PartitionStatus;
 use wall_clock::WallClock;
@@ -89,12 +95,15 @@ pub struct Context {
     pub status: PartitionStatus,
     /// For the store and the shard. Parts send and reply.
     pub out: Outbox,
+    bundles: Bundles,
     pressures: Pressures,
     config: Config,
     /// Its wall time is the majority's if the node's own clock is wrong.
     now: Now,
     wall_clock: WallClock,
     view: Option<Arc<ClusterView>>,
+    electorates: Electorates,
+    peer_clocks: PeerClocks,
     me: MemberId,
     op_ids: OpIds,
     /// Messages of this shard to itself.
@@ -124,6 +133,8 @@ impl Context {
             self.trace.set_node(u32::from(view.me.0));
         }
         self.me = view.me;
+        self.electorates.follow(self.view.as_deref(), &view, self.config.sabotage);
+        self.peer_clocks = PeerClocks::of(&view);
         self.transport.set_view(view.clone());
         self.view.replace(view)
     }
@@ -140,6 +151,11 @@ impl Context {
     pub fn wall_clock(&self) -> &WallClock {
         &self.wall_clock
     }
+
+    pub fn peer_clocks(&self) -> &PeerClocks {
+        &self.peer_clocks
+    }
+
     /// Takes the driver's time. Returns the time before it.
     pub fn advance(&mut self, now: Now) -> Now {
         let view = self.view.as_deref().filter(|_| !self.config.sabotage.is(Bug::RoundTrustsOneClock));
@@ -237,9 +253,19 @@ impl Context {
         if to == self.me {
             self.loopback.push_back((partition, message));
         } else if self.talks_to(to) {
-            self.out.push(Output::Send { to, partition, message });
+            match self.view().allows_protocol_7() {
+                true => self.bundles.add(&mut self.out, to, partition, message),
+                false => self.out.push(Output::Send { to, partition, message }),
+            }
         }
     }
+
+    /// Puts out what has gathered for the peers, when no other output waits. Returns the first of that.
+    #[inline]
+    pub fn poll_bundles(&mut self) -> Option<Output> {
+        self.bundles.close_all(&mut self.out).then(|| self.out.pop())?
+    }
+
     pub fn answer(&mut self, asked: Envelope, message: DataMessage) {
         self.send(asked.from, asked.partition, message);
     }

@@ -4,7 +4,7 @@
 //! first of the owners' clocks, the leader's own first, with which a majority of them agree. Control measures
 //! the offsets of the clocks, and the monotonic clock moves them on.
 
-use super::paxos::{electorate, is_sole_owner};
+use super::paxos::is_sole_owner;
 use crate::base::{Bug, PartitionId};
 use crate::data::context::Context;
 use crate::data::store::Stretch;
@@ -14,10 +14,10 @@ use crate::value::Time;
 /// Returns the time of the slowest clock that this node has heard of. For a lone node that is its trusted
 /// time.
 pub fn slowest_ms(cx: &Context) -> u64 {
-    let (view, own_ms) = (cx.view(), cx.wall_clock().own().wall.as_millis());
-    match view.clocks.iter().map(|(_, offset_ms)| *offset_ms).min() {
+    let own_ms = cx.wall_clock().own().wall.as_millis();
+    match cx.peer_clocks().range_ms(cx.now()) {
         _ if cx.has_bug(Bug::StepTrustsOneClock) => own_ms,
-        Some(offset_ms) => own_ms.min(cx.now().mono.as_millis().saturating_add_signed(offset_ms)),
+        Some([slowest_ms, _]) => own_ms.min(slowest_ms),
         None => cx.store.alone_through().map_or(0, |through| through.millis().min(own_ms)),
     }
 }
@@ -45,7 +45,10 @@ pub fn time_of(cx: &Context, partition: PartitionId) -> Time {
 }
 
 fn agreed_ms(cx: &Context, partition: PartitionId) -> Option<u64> {
-    let owners = electorate(cx, partition);
+    let owners = cx.electorate(partition);
+    if cx.peer_clocks().all_agree_with(cx.wall_clock().own()) {
+        return cx.clock_of(cx.me()).filter(|_| owners.is_decided(|_| true));
+    }
     let mut clocks =
         core::iter::once(cx.me()).chain(owners.voting_members()).filter_map(|member| cx.clock_of(member));
     clocks.find(|time_ms| {

@@ -8,7 +8,7 @@
 //! undelivered entries is not tracked, so a consumer that gets entries wakes the next waiters of its group.
 //! The same happens when a group is moved back, or another stream takes the place of the key.
 
-use super::paxos::{ReplyTo, electorate, nearest};
+use super::paxos::{ReplyTo, nearest};
 use crate::base::{BTreeMap, BTreeSet, Bug, MemberId, Micros, hash_key};
 use crate::data::client::{Refusal, Reply, RequestId, Wait, Waiter};
 use crate::data::context::Context;
@@ -89,7 +89,7 @@ impl Queue {
 /// Asks an owner to tell of a key, unless this node sees its changes itself.
 fn watch(cx: &mut Context, (id, hash, kind): Topic) -> Option<MemberId> {
     let owners =
-        (!cx.owns(id.partition)).then(|| nearest(cx, electorate(cx, id.partition).voting_members()))?;
+        (!cx.owns(id.partition)).then(|| nearest(cx, cx.electorate(id.partition).voting_members()))?;
     let owner = owners.into_iter().find(|owner| cx.transport.health(*owner, id.partition) == Health::Up)?;
     cx.send_journal(id, owner, 0, Message::Watch { hash, kind });
     Some(owner)

@@ -150,7 +150,11 @@ impl Alone {
     fn perform(&mut self, output: Output) {
         let done = match output {
             Output::Reply { id, reply } => return self.replies.push((id, reply)),
-            Output::Send { to, partition, message } => return self.sent.push((to, partition, message)),
+            Output::Send { to, partition, message } => {
+                return self
+                    .sent
+                    .extend(message.parts(partition).map(|(partition, part)| (to, partition, part.clone())));
+            }
             Output::Control(ToControl::Report(report)) => return self.reports.push(report),
             Output::Log { .. } | Output::LogSync(_) if self.is_disk_busy => {
                 return self.disk_queue.push(output);

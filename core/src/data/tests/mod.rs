@@ -14,6 +14,7 @@ mod scan;
 mod strong;
 
 mod batches;
+mod bundles;
 mod catch_up;
 mod large_steps;
 mod loads;

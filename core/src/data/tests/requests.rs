@@ -6,8 +6,8 @@ use crate::data::store::key::request_key;
 use crate::data::{JournalId, Op, Reply};
 use crate::message::{DataMessage, JournalMessage as Message, JournalPacket, Protocols};
 use crate::storage::MemoryDisk;
-use crate::value::{Call, Response};
-use alloc::vec::Vec;
+use crate::value::{Call, Command, Response, Transaction};
+use alloc::{boxed::Box, vec::Vec};
 
 const KEY: &str = "{t}count";
 
@@ -123,7 +123,9 @@ fn a_request_runs_once_although_all_keys_were_removed_as_one_span() {
     let keys: Vec<_> = (0..count).map(|number| alloc::format!("{{t}}{number}")).collect();
     let pairs: Vec<&[u8]> = keys.iter().flat_map(|key| [key.as_bytes(), b"v"]).collect();
     call(&mut story.world, story.owners[0], "mset", &pairs);
-    call(&mut story.world, story.owners[0], ".flush", &[KEY.as_bytes()]);
+    let flush = [Call::of("exists", &[KEY.as_bytes()]), Call::of(".flush", &[])].map(Command::from);
+    story.world.ask(story.owners[0], 0, Op::Run(Box::new(Transaction::of(flush))));
+    story.world.run(500);
     let totals = story.world.context(story.owners[0]).store.journal(story.id).state.summary.totals;
     assert_eq!((totals.keys, totals.bytes), (0, 0));
     story.world.restart_on(story.owners[0], story.world.snapshot(story.owners[0]));

@@ -56,6 +56,8 @@ pub(super) struct World {
     pub holds_back: fn(&Sent) -> bool,
     /// Those that are.
     pub held_back: Vec<Sent>,
+    /// Counts the messages of all members, with each bundle as one.
+    pub sent_count: usize,
     /// Most messages that arrive in a millisecond. The others queue up, as they do when the members are overloaded.
     pub messages_per_ms: usize,
     /// How long a client waits.
@@ -119,6 +121,7 @@ impl World {
             wires: Vec::new(),
             holds_back: |_| false,
             held_back: Vec::new(),
+            sent_count: 0,
             messages_per_ms: usize::MAX,
             patience: PATIENCE,
             turn_time: None,
@@ -286,7 +289,11 @@ impl World {
                     assert!(self.replies.insert(id.0, reply).is_none(), "a request is answered once");
                 }
                 Output::Send { to, partition, message } => {
-                    self.wires.push(Sent { from: me, to, partition, message });
+                    // Tests hold back single messages.
+                    self.sent_count += 1;
+                    for (partition, part) in message.parts(partition) {
+                        self.wires.push(Sent { from: me, to, partition, message: part.clone() });
+                    }
                 }
                 Output::Log { write, .. } => {
                     let pause = self.large_write_pause.filter(|_| write.bytes() > 1 << 20);

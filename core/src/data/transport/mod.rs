@@ -30,8 +30,8 @@ use super::pending::OpIds;
 use super::store::JournalId;
 use super::timers::transfer_time_of;
 use super::timing::{OUTGOING_CHUNKS_KEPT_FOR, SILENT_AFTER, TICK_EVERY};
-use crate::base::{BTreeMap, BTreeSet, Bug, KeyspaceId, MemberId, Micros, Order, PartitionId};
-use crate::base::{Sabotage, ShardIndex};
+use crate::base::{BTreeSet, Bug, KeyspaceId, MemberId, Micros, Order, PartitionId};
+use crate::base::{Sabotage, ShardIndex, VecMap};
 use crate::message::{Awaited, JournalMessage as Message, JournalPacket, OpId};
 use crate::ring::{ClusterView, Liveness};
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
@@ -76,8 +76,8 @@ pub struct Transport {
     resumed_at: Micros,
     view: Option<Arc<ClusterView>>,
     /// By member: its number of shards, or this node's if that is greater.
-    lane_counts: BTreeMap<MemberId, u8>,
-    links: BTreeMap<Lane, Link>,
+    lane_counts: VecMap<MemberId, u8>,
+    links: VecMap<Lane, Link>,
     disk: DiskHealth,
     /// This shard has large work until then, and tells its peers.
     busy_until: Micros,
@@ -109,8 +109,8 @@ impl Transport {
             now,
             resumed_at: Micros(0),
             view: None,
-            lane_counts: BTreeMap::new(),
-            links: BTreeMap::new(),
+            lane_counts: VecMap::new(),
+            links: VecMap::new(),
             disk: DiskHealth::default(),
             busy_until: Micros(0),
             tick_at: None,

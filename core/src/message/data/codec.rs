@@ -4,11 +4,13 @@ use super::{
     Before, DataMessage, Forward, ForwardAnswer, Listing, OpId, PagedCell, Position, Pull, Read, ReadAnswer,
     Reason, RefusedWhy, RoundStep, Scan, ScannedKey, SumsOf, TreeSums, Write, WriteAnswer,
 };
-use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, Reader, Writer};
+use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::message::journal::JournalPacket;
 use crate::version::{Actor, Dot, Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+
+const BUNDLE: u8 = 62;
 
 impl DataMessage {
     /// Its first byte on the wire: add, never change.
@@ -159,6 +161,13 @@ impl DataMessage {
                 w.u8(*shard_count);
             }
             DataMessage::Pressure { steps } => w.u8(*steps),
+            DataMessage::Bundle(parts) => {
+                w.varint(parts.len() as u64);
+                for (partition, part) in parts {
+                    Writer(bytes).u16(partition.0);
+                    part.encode(bytes);
+                }
+            }
             DataMessage::CountAnswer { op, count } => {
                 w.u64(*op);
                 w.varint(*count);
@@ -345,6 +354,7 @@ impl DataMessage {
                 let (op, epoch) = read_head(r)?;
                 DataMessage::RepairRound { op, epoch, step: read_step(r)?, without: MemberId(r.u16()?) }
             }
+            BUNDLE => DataMessage::Bundle(read_parts(r)?),
             49 => DataMessage::Pressure { steps: r.u8()? },
             34 => DataMessage::RoundDone { op: r.u64()?, step: read_step(r)?, life: r.u64()? },
             35 => {
@@ -497,6 +507,21 @@ fn forward_answer(w: &mut Writer<'_>, answer: &ForwardAnswer) {
         }
     }
 }
+
+fn read_parts(r: &mut Reader<'_>) -> Result<Vec<(PartitionId, DataMessage)>, DecodeError> {
+    // A partition, a tag and an operation take so many bytes.
+    let count = r.count(11)?;
+    let mut parts = Vec::with_capacity(count.min(1 << 10));
+    for _ in 0..count {
+        let partition = PartitionId(r.u16()?);
+        if r.clone().u8()? == BUNDLE {
+            return Err(r.error("a part that is no bundle"));
+        }
+        parts.push((partition, DataMessage::decode(r)?));
+    }
+    Ok(parts)
+}
+
 fn read_forward_answer(r: &mut Reader<'_>) -> Result<ForwardAnswer, DecodeError> {
     Ok(match r.u8()? {
         0 => ForwardAnswer::Done { existed: r.u8()? != 0, acks: r.u8()?, hinted: r.u8()? },

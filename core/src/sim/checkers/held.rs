@@ -45,7 +45,18 @@ const SYNCED_WITHIN: Micros = Micros::from_millis(1_500);
 impl HeldChecker {
     /// A message leaves.
     pub fn on_sent(&mut self, from: NodeIndex, to: NodeIndex, message: &PeerMessage, now: Micros) {
-        let PeerMessage::Data { partition, message } = message else { return };
+        if let PeerMessage::Data { partition, message } = message {
+            message.parts(*partition).for_each(|part| self.on_data(from, to, part, now));
+        }
+    }
+
+    fn on_data(
+        &mut self,
+        from: NodeIndex,
+        to: NodeIndex,
+        (partition, message): (PartitionId, &DataMessage),
+        now: Micros,
+    ) {
         match message {
             // What owners of a strong keyspace hold, C1 judges.
             DataMessage::Write(Write { cell, .. }) if cell.first() == Some(&RECORD_MARK) => {}
@@ -57,7 +68,7 @@ impl HeldChecker {
                     Reason::Hint { target } => Some(*target),
                     _ => None,
                 };
-                let (partition, keyspace) = (*partition, *keyspace);
+                let keyspace = *keyspace;
                 let sent =
                     Sent { partition, keyspace, key: key.clone(), cell: cell.clone(), target, at: now };
                 self.sent.insert((from, to, *op), sent);

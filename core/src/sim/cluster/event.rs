@@ -45,7 +45,7 @@ impl Event {
     pub(crate) fn name(&self) -> String {
         match self {
             Event::Arrives { what: Arrival::Message { message, .. }, .. } => {
-                let [kind, ..] = message.traced();
+                let kind = message.traced(0).next().map_or(0, |(_, [kind, ..])| kind);
                 format!("messages of kind {kind}")
             }
             Event::Arrives { what: Arrival::Disk(_), .. } => String::from("disk calls"),

@@ -326,27 +326,43 @@ impl Cluster {
 
     /// Puts a message on the network.
     pub fn send(&mut self, from: NodeIndex, to: NodeIndex, message: PeerMessage) {
-        self.next_message += 1;
-        let id = self.next_message;
+        let id = self.next_message + 1;
+        self.next_message += message.id_count();
         self.digest.iter_mut().for_each(|digest| digest.add_message(self.now, [from, to], &message));
-        self.emit(from, Kind::Sent, &received(id, from, to, &message));
         let mut leaves = self.now;
         if self.network.rate > 0 && !self.network.is_cut(from, to) {
             let mut bytes = Vec::new();
             message.encode(&mut bytes);
             leaves = self.network.pass(leaves, to, bytes.len() as u64 + FRAME_BYTES);
         }
-        match self.network.send(leaves, from, to) {
-            Fate::Cut => self.emit(from, Kind::Lost, &lost(id, from, to, 1)),
-            Fate::Lost => self.emit(from, Kind::Lost, &lost(id, from, to, 0)),
-            Fate::Arrives(times) => {
-                let hello = self.hosts[usize::from(from.0)].hello();
-                let life = self.hosts[usize::from(to.0)].life;
-                for time in times {
-                    let sent = self.now;
-                    let what = Arrival::Message { from, hello, id, sent, message: message.clone() };
-                    self.queue.add(time, Event::Arrives { at: to, life, what });
-                }
+        let (times, why_lost) = match self.network.send(leaves, from, to) {
+            Fate::Cut => (Default::default(), Some(1)),
+            Fate::Lost => (Default::default(), Some(0)),
+            Fate::Arrives(times) => (times, None),
+        };
+        for part in message.traced(id) {
+            self.emit(from, Kind::Sent, &on_its_way(part, from, to));
+            why_lost.into_iter().for_each(|why| self.emit(from, Kind::Lost, &lost(part.0, from, to, why)));
+        }
+        let (hello, life) = (self.hosts[usize::from(from.0)].hello(), self.hosts[usize::from(to.0)].life);
+        for time in times {
+            let what = Arrival::Message { from, hello, id, sent: self.now, message: message.clone() };
+            self.queue.add(time, Event::Arrives { at: to, life, what });
+        }
+    }
+
+    /// Traces that a message has reached a host, whose node takes it unless there is a reason `why_lost`.
+    pub fn trace_arrival(
+        &mut self,
+        id: u64,
+        [from, to]: [NodeIndex; 2],
+        message: &PeerMessage,
+        why_lost: Option<u32>,
+    ) {
+        for part in message.traced(id) {
+            match why_lost {
+                Some(why) => self.emit(to, Kind::Lost, &lost(part.0, from, to, why)),
+                None => self.emit(to, Kind::Received, &on_its_way(part, from, to)),
             }
         }
     }
@@ -356,13 +372,16 @@ impl Cluster {
     }
 }
 
-pub fn received(id: u64, from: NodeIndex, to: NodeIndex, message: &PeerMessage) -> [u32; 8] {
+fn on_its_way(
+    (id, [kind, bytes, op_low, op_high]): (u64, [u32; 4]),
+    from: NodeIndex,
+    to: NodeIndex,
+) -> [u32; 8] {
     let [low, high] = split(id);
-    let [kind, bytes, op_low, op_high] = message.traced();
     [low, high, u32::from(from.0), u32::from(to.0), kind, bytes, op_low, op_high]
 }
 
-pub fn lost(id: u64, from: NodeIndex, to: NodeIndex, reason: u32) -> [u32; 5] {
+fn lost(id: u64, from: NodeIndex, to: NodeIndex, reason: u32) -> [u32; 5] {
     let [low, high] = split(id);
     [low, high, u32::from(from.0), u32::from(to.0), reason]
 }

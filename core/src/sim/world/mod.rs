@@ -32,14 +32,13 @@ pub use picture::Flight;
 pub use rest::Rest;
 
 use crate::base::Micros;
-use crate::base::trace::Kind;
 use crate::control::{Destination, Greeted, Notice};
 use crate::data::Work;
 use crate::message::PeerMessage;
 use crate::node::{Input, Node, Output, Remedy};
 use crate::ring::ClusterView;
 use crate::sim::checkers::{Checkers, Counts, Findings, History};
-use crate::sim::cluster::{Arrival, Cluster, DiskCall, Event, WorkloadId, failure, lost, received};
+use crate::sim::cluster::{Arrival, Cluster, DiskCall, Event, WorkloadId, failure};
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Script, Strain};
 use crate::sim::verdict::{Checker, Violation};
@@ -207,8 +206,8 @@ impl World {
             Event::Arrives { at, life, what } => {
                 let Some(host) = self.cluster.host(at) else { return };
                 if host.life != life || host.node.is_none() {
-                    if let Arrival::Message { from, id, .. } = what {
-                        self.cluster.emit(at, Kind::Lost, &lost(id, from, at, 2));
+                    if let Arrival::Message { from, id, message, .. } = what {
+                        self.cluster.trace_arrival(id, [from, at], &message, Some(2));
                     }
                 } else if host.is_paused {
                     host.inbox.push(what);
@@ -288,8 +287,8 @@ impl World {
                 let hello = self.cluster.hosts[usize::from(about.0)].hello();
                 self.link(at, about, Some(hello).filter(|hello| up && self.connects(at, *hello)));
             }
-            Arrival::Message { from, hello, id, .. } if !self.connects(at, hello) => {
-                self.cluster.emit(at, Kind::Lost, &lost(id, from, at, 1));
+            Arrival::Message { from, hello, id, message, .. } if !self.connects(at, hello) => {
+                self.cluster.trace_arrival(id, [from, at], &message, Some(1));
             }
             Arrival::Message { from, hello, id, sent, message } => {
                 // A message implies a connection. Its hello matters only until the protocol is raised.
@@ -305,7 +304,7 @@ impl World {
                 if let Some((told, _)) = &mut self.checkers.folders {
                     told.on_message(&self.cluster, (from, hello.store), at, sent, &message);
                 }
-                self.cluster.emit(at, Kind::Received, &received(id, from, at, &message));
+                self.cluster.trace_arrival(id, [from, at], &message, None);
                 // As the handshake does it: the sender is who it says only with the store that the topology names.
                 let name = &self.cluster.hosts[usize::from(from.0)].name;
                 let node = self.cluster.hosts[usize::from(at.0)].node.as_ref();

@@ -161,12 +161,20 @@ impl World {
                 Event::Arrives { at, life, what: Arrival::Message { from, id, sent, message, .. } }
                     if self.cluster.hosts.get(usize::from(at.0)).is_some_and(|host| host.life == *life) =>
                 {
-                    let [kind, _, low, high] = message.traced();
-                    let (from, to, sent, op) = (*from, *at, *sent, join(low, high));
-                    Some(Flight { id: *id, from, to, kind, sent, arrives, op })
+                    let (from, to, sent) = (*from, *at, *sent);
+                    Some(message.traced(*id).map(move |(id, [kind, _, low, high])| Flight {
+                        id,
+                        from,
+                        to,
+                        kind,
+                        sent,
+                        arrives,
+                        op: join(low, high),
+                    }))
                 }
                 _ => None,
             })
+            .flatten()
             .collect();
         flights.order_by_key(|flight| (flight.arrives, flight.id));
         flights

@@ -17,9 +17,8 @@ use crate::shared::member_states::{StateUpdate, is_reachable, others};
 use kvorum_core::base::trace::{Kind, Trace, split};
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::{Destination, Input as ControlInput};
-use kvorum_core::data::Input;
 use kvorum_core::message::{ControlMessage, PeerMessage};
-use kvorum_core::node::{Addressee, addressee};
+use kvorum_core::node;
 use kvorum_core::ring::Folder;
 use mio::Interest;
 use slab::Slab;
@@ -159,17 +158,20 @@ impl Peers {
                     self.trace.set_on(true);
                     let from = received.from.map_or(u32::MAX, |member| u32::from(member.0));
                     let to = view.map_or(u32::MAX, |view| u32::from(view.me.0));
-                    let [kind, bytes, op_low, op_high] = received.message.traced();
-                    let [low, high] = split(received.id);
-                    let words = [low, high, from, to, kind, bytes, op_low, op_high];
-                    self.trace.emit(cx.now.mono, Kind::Received, &words);
+                    for (id, [kind, bytes, op_low, op_high]) in received.message.traced(received.id) {
+                        let [low, high] = split(id);
+                        let words = [low, high, from, to, kind, bytes, op_low, op_high];
+                        self.trace.emit(cx.now.mono, Kind::Received, &words);
+                    }
                 }
-                match (addressee(&received.message, shard_count), received.message, received.from) {
-                    (Addressee::Control, PeerMessage::Control(message), from) => {
+                match (received.message, received.from) {
+                    (PeerMessage::Control(message), from) => {
                         cx.out.control.push(ControlInput::Message { from, message });
                     }
-                    (Addressee::Shard(shard), PeerMessage::Data { partition, message }, Some(from)) => {
-                        cx.out.tell_shard(usize::from(shard.0), Input::Message { from, partition, message });
+                    (PeerMessage::Data { partition, message }, Some(from)) => {
+                        node::deliver(from, partition, message, shard_count, |shard, input| {
+                            cx.out.tell_shard(usize::from(shard.0), input)
+                        });
                     }
                     _ => {} // Only members may send data messages.
                 }
@@ -239,6 +241,7 @@ impl Peers {
 
     pub fn send(&mut self, cx: &Context<'_>, to: MemberId, message: &PeerMessage) {
         let id = self.next_message_id(cx);
+        self.message_count += message.id_count() - 1;
         let is_bulk = Purpose::of(message) == Purpose::Bulk && self.bulk.reaches(to);
         let links = if is_bulk { &mut self.bulk } else { &mut self.links };
         let has_pieces = cx.view.as_ref().is_some_and(|view| view.allows_protocol_7());
@@ -270,12 +273,17 @@ impl Peers {
         if cx.shared.is_listened_to() {
             self.trace.set_on(true);
             let me = cx.view.as_ref().map_or(u32::MAX, |view| u32::from(view.me.0));
-            let [low, high] = split(id);
-            if is_queued {
-                let [kind, bytes, op_low, op_high] = message.traced();
-                self.trace.emit(cx.now.mono, Kind::Sent, &[low, high, me, to, kind, bytes, op_low, op_high]);
-            } else {
-                self.trace.emit(cx.now.mono, Kind::Lost, &[low, high, me, to, 3]);
+            for (id, [kind, bytes, op_low, op_high]) in message.traced(id) {
+                let [low, high] = split(id);
+                if is_queued {
+                    self.trace.emit(
+                        cx.now.mono,
+                        Kind::Sent,
+                        &[low, high, me, to, kind, bytes, op_low, op_high],
+                    );
+                } else {
+                    self.trace.emit(cx.now.mono, Kind::Lost, &[low, high, me, to, 3]);
+                }
             }
         }
     }

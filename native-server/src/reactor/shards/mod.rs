@@ -232,7 +232,10 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
             self.send_ready(driver);
             let Some(output) = driver.shard.poll() else { break };
             match output {
-                Output::Reply { .. } | Output::Send { .. } => unreachable!("`send_ready` has taken them"),
+                Output::Reply { .. } => unreachable!("`send_ready` has taken them"),
+                Output::Send { to, partition, message } => {
+                    self.outputs.send(self.cx, to, &PeerMessage::Data { partition, message });
+                }
                 // No guards on these arms: with one, every output is copied before it is matched.
                 Output::Log { write, is_synced: must_sync } => {
                     if must_sync || write.bytes() > INLINE_BYTES_MAX {

@@ -9,7 +9,7 @@ use crate::data::calls::{ReplyKind, StepFacts, Transactions};
 use crate::data::client::{Client, Page, PageEntry, Refusal, Reply, Requester};
 use crate::data::context::Context;
 use crate::data::journal::caller::{Caller, Replier, Submission};
-use crate::data::journal::paxos::{ReplyTo, check_majority, electorate, is_unused, nearest};
+use crate::data::journal::paxos::{ReplyTo, check_majority, is_unused, nearest};
 use crate::data::pending::Ops;
 use crate::data::store::JournalId;
 use crate::data::transport::{Health, Outstanding};
@@ -89,7 +89,7 @@ impl Forwarder {
         if attempts.holder(cx).is_some() {
             return None;
         }
-        let mut owners = nearest(cx, electorate(cx, id.partition).voting_members());
+        let mut owners = nearest(cx, cx.electorate(id.partition).voting_members());
         owners.retain(|owner| cx.transport.health(*owner, id.partition) < Health::Silent);
         match (query, owners.iter().find(|owner| **owner != cx.me())) {
             (Query::List(range), _) => attempts.send(cx, attempts.next_of(&owners)?, Message::List(*range)),

@@ -11,7 +11,7 @@ use crate::data::client::{Presence, Refusal};
 use crate::data::context::Context;
 use crate::data::journal::caller::{Caller, Replier, Verdicts, refusal_for};
 use crate::data::journal::inbox::texts_of;
-use crate::data::journal::paxos::{Leadership, ReplyTo, candidates, electorate};
+use crate::data::journal::paxos::{Leadership, ReplyTo, candidates};
 use crate::data::store::JournalId;
 use crate::data::timing::{ABANDONED_AFTER, DECLINE_MARGIN, PASSED_OVER_FOR, TICK_EVERY};
 use crate::message::{Decline, JournalMessage as Message, JournalRequest, OpId, RefusedWhy};
@@ -225,7 +225,7 @@ impl Request {
     /// Whether the owners that have not declined it for lack of space are no majority.
     fn lacks_space(&self, cx: &Context) -> bool {
         let has_space = |member| !self.full.contains(&member) && cx.view().is_usable(member);
-        !self.full.is_empty() && !electorate(cx, self.attempts.id.partition).is_decided(has_space)
+        !self.full.is_empty() && !cx.electorate(self.attempts.id.partition).is_decided(has_space)
     }
 
     // --- its clients ---

@@ -11,7 +11,7 @@ use super::backlog::UNNAMED;
 use crate::base::{Bug, MemberId, Micros, VecMap};
 use crate::data::context::Context;
 use crate::data::io::{Feed, Output};
-use crate::data::journal::paxos::{Queries, ReplyTo, electorate, is_unused};
+use crate::data::journal::paxos::{Queries, ReplyTo, is_unused};
 use crate::data::store::{ByJournal, JournalId};
 use crate::data::timing::{FEED_LINGER, FEED_POLL_EVERY, FEED_UNCONFIRMED_MAX};
 use crate::message::{FeedHead, JournalMessage as Message, StepChanges, StepId};
@@ -87,7 +87,7 @@ impl Cursor {
     }
 
     fn has_majority(&self, cx: &Context, id: JournalId, counts: &dyn Fn(&Owner) -> bool) -> bool {
-        electorate(cx, id.partition).is_decided(|member| self.owners.get(&member).is_some_and(counts))
+        cx.electorate(id.partition).is_decided(|member| self.owners.get(&member).is_some_and(counts))
     }
 }
 
@@ -140,7 +140,7 @@ impl Listener {
                 let (cursor, partition) = (self.cursors.get_mut(id), id.partition);
                 cursor.confirmed_at.get_or_insert(self.polled_at);
                 (cursor.polled_index, cursor.missed) = (cursor.position.index, None);
-                for owner in electorate(cx, partition).voting_members() {
+                for owner in cx.electorate(partition).clone().voting_members() {
                     queries.add(cx, owner, 0, id, cx.partition(partition).since);
                 }
             }

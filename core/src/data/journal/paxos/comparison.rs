@@ -3,7 +3,7 @@
 //! A round of garbage collection waits for the same news.
 
 use super::follower::Follower;
-use super::owners::{electorate, has_void_data, is_sole_owner};
+use super::owners::{has_void_data, is_sole_owner};
 use super::reply_to::ReplyTo;
 use crate::base::{KeyspaceId, MemberId, Members, PartitionId, VecMap, Writer, hash128};
 use crate::data::context::{Context, Envelope};
@@ -78,7 +78,7 @@ pub fn on_compare(cx: &mut Context, peer: ReplyTo, theirs: u128) -> Option<Posit
 /// table.
 pub fn tell_if_large(cx: &mut Context, id: JournalId, step: &Step) {
     if step.bytes().len() >= TOLD_BYTES_MIN && !cx.view().extension.is_merging(id.partition) {
-        let others: Members = electorate(cx, id.partition).members().filter(|it| *it != cx.me()).collect();
+        let others: Members = cx.electorate(id.partition).members().filter(|it| *it != cx.me()).collect();
         for owner in others {
             let steps = alloc::vec![(id.partition, id.keyspace, step.id)];
             cx.send_journal(id, owner, 0, Message::Positions { steps, wants_answer: false });

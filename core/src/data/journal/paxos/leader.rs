@@ -5,7 +5,7 @@
 //! A leader that hears no majority does not prepare, for it would displace one that does.
 
 use super::follower::Follower;
-use super::owners::{electorate, is_answering, is_sole_owner};
+use super::owners::{is_answering, is_sole_owner};
 use super::proposal::{Committed, Proposal};
 use super::reply_to::ReplyTo;
 use super::term::{Phase, Recovery, RegisterPage, Term};
@@ -184,7 +184,7 @@ impl Leader {
 
     /// Phase 1a: begins a term under a new ballot. Returns `false` if it hears no majority.
     pub fn prepare(&mut self, cx: &mut Context, id: JournalId, awaited: Members) -> bool {
-        if !electorate(cx, id.partition).is_decided(|it| is_answering(cx, id, it)) {
+        if !cx.electorate(id.partition).is_decided(|it| is_answering(cx, id, it)) {
             return false;
         }
         if is_sole_owner(cx, id.partition) && cx.store.journal(id).accepted.is_empty() {

@@ -110,8 +110,8 @@ mod vote_transfer;
 pub use leader::{Demand, LeaderStatus};
 pub use leadership::Leadership;
 pub use owners::{
-    candidates, check_epoch, check_majority, check_own_epoch, electorate, has_void_data, is_sole_owner,
-    is_unused, may_lead, nearest,
+    candidates, check_epoch, check_majority, check_own_epoch, has_void_data, is_sole_owner, is_unused,
+    may_lead, nearest,
 };
 pub use proposal::Committed;
 pub use read_index::Queries;

@@ -17,19 +17,6 @@ use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::transport::{Health, Room};
 use crate::message::RefusedWhy;
-use crate::quorum::Electorate;
-
-/// Returns the acceptors of a partition. An owner that is refilling a lost store is asked, and does not
-/// count.
-pub fn electorate(cx: &Context, partition: PartitionId) -> Electorate {
-    let state = cx.partition(partition);
-    if (cx.has_bug(Bug::MoveDecidedByOldOwners) && !cx.is_refilling())
-        || (cx.has_bug(Bug::LostStoreVotes) && state.next.is_empty())
-    {
-        return Electorate::new(state.owners.iter().copied());
-    }
-    Electorate::of_journals(cx.view(), partition).expect("the shard admits only partitions that exist")
-}
 
 /// Checks that this node may vote in a journal for a peer that has known the owners `since` that epoch.
 #[inline]
@@ -79,14 +66,14 @@ pub fn check_majority(cx: &Context, partition: PartitionId) -> Result<(), Refusa
     if has_unreported_fork(cx, partition) {
         return Err(Refusal::LossNotAccepted);
     }
-    let (reachable, needed) = electorate(cx, partition).within_reach(|member| cx.view().is_usable(member));
+    let (reachable, needed) = cx.electorate(partition).within_reach(|member| cx.view().is_usable(member));
     if reachable < needed { Err(Refusal::ClusterDown { reachable, needed }) } else { Ok(()) }
 }
 
 /// Whether no step can be decided until followers have caught up: the partition is being merged, or too few
 /// of its owners still have their data.
 pub fn is_undecidable(cx: &Context, partition: PartitionId) -> bool {
-    !electorate(cx, partition).is_decided(|_| true) || cx.view().extension.is_merging(partition)
+    !cx.electorate(partition).is_decided(|_| true) || cx.view().extension.is_merging(partition)
 }
 
 /// Whether the cluster has given this node up, so that its data is about to be deleted.

@@ -8,7 +8,7 @@
 //! a round is a *poll*, and goes on as soon as it can.
 
 use super::leadership::Leadership;
-use super::owners::{check_epoch, check_own_epoch, electorate, nearest};
+use super::owners::{check_epoch, check_own_epoch, nearest};
 use super::reply_to::ReplyTo;
 use super::state_machine::{Reader, StateMachine};
 use crate::base::trace::{Answered, Ended, Verb};
@@ -311,7 +311,7 @@ impl<R> Default for Waiting<R> {
 
 impl<R: Reader> Poll<R> {
     fn new(cx: &Context, id: JournalId, readers: Vec<R>) -> Poll<R> {
-        let (owners, asked) = (electorate(cx, id.partition), Members::from_slice(&[cx.me()]));
+        let (owners, asked) = (cx.electorate(id.partition), Members::from_slice(&[cx.me()]));
         let (since, answers) = (cx.partition(id.partition).since, SmallVec::new());
         Poll { id, owners, since, asked, answers, has_registers: false, read_index: None, readers }
     }

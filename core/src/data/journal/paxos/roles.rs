@@ -10,7 +10,7 @@ use super::forks;
 use super::lag::{Lag, Target};
 use super::leader::{Action, Demand, Leader, LeaderStatus};
 use super::leadership::Leadership;
-use super::owners::{check_epoch, check_own_epoch, electorate, has_void_data, is_sole_owner, may_lead};
+use super::owners::{check_epoch, check_own_epoch, has_void_data, is_sole_owner, may_lead};
 use super::proposal::{Committed, Proposal};
 use super::read_index::{self, Heads, Queries, ReadIndex};
 use super::reply_to::ReplyTo;
@@ -293,7 +293,7 @@ impl<M: StateMachine> Paxos<M> {
             self.leader.end_term(id);
         }
         // The next `Accept` tells it too, but a read at a node that has just got its answer should not wait.
-        for peer in electorate(cx, id.partition).members().filter(|it| *it != me) {
+        for peer in cx.electorate(id.partition).clone().members().filter(|it| *it != me) {
             cx.send_journal(id, peer, 0, Message::Commit { id: step.id, truncate_to });
         }
         self.finish(cx, machine, id, committed);

@@ -12,7 +12,7 @@
 //! Two further phases lie between `Ready` and `Accepting`, for steps that take a while to make: `Building`
 //! and `Importing`. They cast no votes.
 
-use super::owners::{electorate, is_answering, is_sole_owner};
+use super::owners::{is_answering, is_sole_owner};
 use super::progress::Progress;
 use super::proposal::{Committed, Proposal};
 use super::reply_to::ReplyTo;
@@ -24,7 +24,7 @@ use crate::data::timers::transfer_time;
 use crate::data::transport::Health;
 use crate::message::{Ballot, JournalMessage as Message, OpId, RefusedWhy, Step, StepId, Votes};
 use crate::quorum::Electorate;
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
 
 /// Keys of format 1 with their registers, and the hash at which the next page begins. A journal's first steps
@@ -37,7 +37,7 @@ pub struct Term {
     ballot: Ballot,
     /// The term ends when either of these changes, for the promises of other owners are void.
     since: Epoch,
-    acceptors: Electorate,
+    acceptors: Arc<Electorate>,
     phase: Phase,
     phase_began: Micros,
     progress: Progress,
@@ -94,7 +94,7 @@ impl Term {
             id,
             ballot,
             since: cx.partition(id.partition).since,
-            acceptors: electorate(cx, id.partition),
+            acceptors: cx.electorate(id.partition).clone(),
             phase: Phase::preparing(cx.store.journal(id).applied().index),
             phase_began: cx.now().mono,
             progress: Progress::default(),
@@ -135,7 +135,7 @@ impl Term {
     /// Whether the journal still has the owners that have promised.
     pub fn is_current(&self, cx: &Context) -> bool {
         let partition = self.id.partition;
-        self.since == cx.partition(partition).since && self.acceptors == electorate(cx, partition)
+        self.since == cx.partition(partition).since && self.acceptors == *cx.electorate(partition)
     }
 
     /// Enters a phase, in which no acceptor has been asked yet.
@@ -346,8 +346,11 @@ impl Term {
 
     /// Whether gossip too says that a majority is up.
     pub fn is_sure_of_majority(&self, cx: &Context) -> bool {
-        let is_suspected = |it| cx.transport.health(it, self.id.partition) == Health::Suspected;
-        self.acceptors.is_decided(|it| is_answering(cx, self.id, it) && !is_suspected(it))
+        self.acceptors.is_decided(|it| match cx.transport.health(it, self.id.partition) {
+            Health::Up => true,
+            Health::Suspected => false,
+            Health::Silent | Health::Gone => is_answering(cx, self.id, it),
+        })
     }
 
     /// Whether refusals leave it without a majority in this phase.

@@ -105,6 +105,19 @@ fn messages_read_back() {
     }
 }
 
+#[test]
+fn a_bundle_reads_back_unless_it_holds_another() {
+    let parts = (0..).map(PartitionId).zip(samples()).filter(|(_, part)| part.weight_in_bundle().is_some());
+    let bundle = DataMessage::Bundle(parts.collect());
+    let nested = DataMessage::Bundle(alloc::vec![(PartitionId(0), bundle.clone())]);
+    assert!(bundle.parts(PartitionId(0)).count() > 6);
+    for (message, is_read) in [(bundle, true), (nested, false)] {
+        let mut bytes = Vec::new();
+        message.encode(&mut bytes);
+        assert_eq!(DataMessage::decode(&mut Reader::new(&bytes)).ok(), is_read.then_some(message));
+    }
+}
+
 /// Nodes of other builds read them.
 #[test]
 fn requests_keep_their_bytes() {

@@ -275,12 +275,18 @@ impl Node {
         let Node { cx, paxos, disk, cache, .. } = self;
         let own =
             cx.take_loopback().map(|(partition, message)| Output::Send { to: cx.me(), partition, message });
-        let output =
-            own.or_else(|| cx.out.pop()).or_else(|| (!self.is_disk_stalled).then(|| cx.poll_store())?);
+        let output = own
+            .or_else(|| cx.out.pop())
+            .or_else(|| cx.poll_bundles())
+            .or_else(|| (!self.is_disk_stalled).then(|| cx.poll_store())?);
         match output {
             None => return false,
-            Some(Output::Send { to, message: DataMessage::Journal(packet), .. }) => {
-                in_flight.push(Sent { from: me, to: to.0, packet })
+            Some(Output::Send { to, partition, message }) => {
+                for (_, part) in message.parts(partition) {
+                    if let DataMessage::Journal(packet) = part {
+                        in_flight.push(Sent { from: me, to: to.0, packet: packet.clone() });
+                    }
+                }
             }
             Some(Output::Log { write, .. }) => cx.store.on_log(write.run(disk)),
             Some(Output::LogSync(sync)) => cx.store.on_log_sync(sync.run(disk)),
