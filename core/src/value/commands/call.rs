@@ -293,7 +293,9 @@ impl Call {
     /// Visits the record keys of the elements that it is known to read, given the record of its first key.
     pub fn for_each_wanted(&self, record: &Bytes, visit: &mut dyn FnMut(&[u8])) {
         let (wants, args) = (self.definition.wants, self.args());
-        let held = (!matches!(wants, Wants::Unknown)).then(|| Held::of_record(record).ok()).flatten();
+        let held = (!matches!(wants, Wants::Unknown | Wants::Nothing))
+            .then(|| Held::of_record(record).ok())
+            .flatten();
         let Some(Shape { id: id @ 1.., marks, .. }) = held.as_ref().and_then(Held::shape) else { return };
         let forms: &[fn(&[u8]) -> named::Key] = match held.and_then(|held| held.field_ends()) {
             Some(_) => &[hash::expiring_key, named::key_of],

@@ -38,6 +38,8 @@ pub enum Split {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Wants {
     Unknown,
+    /// None: it is about a string.
+    Nothing,
     /// Those that the last argument names, and every so many arguments before it.
     Names(usize),
     /// Those that the argument after the key names, and every second one behind it.

@@ -3,7 +3,7 @@
 use super::available::{Available, read};
 use super::chunks::{OVERSIZED, STRING_BYTES_MAX, Text, is_oversized};
 use super::definition::Effect::{Adds, Exchanges, Reads};
-use super::definition::{Definition, Split, basic};
+use super::definition::{Definition, Split, Wants, basic};
 use super::key_spec::{CREATE, EXCHANGE, INSERT, INSPECT, OVERWRITE, READ, TAKE, UPDATE};
 use super::keys::change_end;
 use super::lifetime::{EndOption, Lifetime, Unit};
@@ -17,8 +17,9 @@ use alloc::{string::ToString, vec::Vec};
 use bytes::Bytes;
 
 /// What a put and a get of a strong key become. `GET` and `SET` without options take this way.
-pub(super) const GET: Definition = Definition::new(".get", 2, &[READ], Reads, get_record);
-pub(super) const PUT: Definition = Definition::new(".put", -3, &[OVERWRITE], Adds, put);
+pub(super) const GET: Definition =
+    Definition::new(".get", 2, &[READ], Reads, get_record).wants(Wants::Nothing);
+pub(super) const PUT: Definition = Definition::new(".put", -3, &[OVERWRITE], Adds, put).wants(Wants::Nothing);
 /// The option of such a put for an [`Expiry::AfterSpan`].
 pub(super) const AFTER_SPAN: &str = "afterspan";
 

@@ -4,8 +4,9 @@
 //! was acknowledged before the read came is at a majority too, so one of these owners has reported its index
 //! or a later one. No leader takes part.
 //!
-//! All reads of a turn share one *round*, which sends one message to each shard that it asks. Each journal of
-//! a round is a *poll*, and goes on as soon as it can.
+//! All reads of a turn share one *round*, which sends one message to each shard that it asks. The journals that
+//! have the same owners share one *poll*, which chooses whom to ask. Each journal counts its own answers, and
+//! goes on as soon as it can.
 
 use super::leadership::Leadership;
 use super::owners::{check_epoch, check_own_epoch, nearest};
@@ -22,13 +23,13 @@ use crate::data::timing::READ_INDEX_HEDGE_AFTER;
 use crate::data::transport::Lane;
 use crate::message::{Head, HeadQuery, JournalMessage as Message, OpId, RefusedWhy};
 use crate::quorum::Electorate;
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 use smallvec::SmallVec;
 
-/// Names a poll by the operation of its round and its number there.
-pub type PollId = (OpId, u32);
+/// Names the reads of one journal by the operation of their round and their number there.
+pub type ReadsId = (OpId, u32);
 
-/// How far the journals of a round go at one owner, by the numbers of their polls.
+/// How far the journals of a round go at one owner, by their numbers.
 pub type Heads = Vec<(u32, Result<Head, RefusedWhy>)>;
 
 #[derive(Debug, Clone)]
@@ -43,28 +44,38 @@ pub struct ReadIndex<R> {
 struct Waiting<R> {
     /// These reads wait for the next round. One that is under way may have been answered before they came.
     readers: Vec<R>,
-    /// These polls have their read index, and wait until it is applied.
-    polls: Vec<PollId>,
+    /// These reads have their read index, and wait until it is applied.
+    indexed: Vec<ReadsId>,
 }
 
 #[derive(Debug, Clone)]
 struct Round<R> {
-    /// A poll without readers is over. In traces each is an operation, counted from that of the round.
-    polls: Vec<Poll<R>>,
+    polls: Vec<Poll>,
+    /// Those without readers are over. In traces each is an operation, counted from that of the round.
+    journals: Vec<Reads<R>>,
     open_count: usize,
     is_hedged: bool,
     /// The time until the hedge, and from there until the round is given up.
     patience: Micros,
 }
 
+/// Whom a round asks about the journals that have these owners.
 #[derive(Debug, Clone)]
-struct Poll<R> {
-    id: JournalId,
-    /// The owners of its beginning. All its questions name their `since`, so an owner that has gone on to
-    /// other ones refuses. A majority of these may lack what the later owners have committed.
-    owners: Electorate,
-    since: Epoch,
+struct Poll {
+    owners: Arc<Electorate>,
+    /// This node comes first.
     asked: Members,
+}
+
+/// The reads of one journal in a round.
+#[derive(Debug, Clone)]
+struct Reads<R> {
+    id: JournalId,
+    /// The index of its poll.
+    poll: usize,
+    /// That of the poll's owners. All its questions name it, so an owner that has gone on to other ones
+    /// refuses. A majority of these may lack what the later owners have committed.
+    since: Epoch,
     /// The last index of each owner that has answered.
     answers: SmallVec<[(MemberId, u64); 2]>,
     has_registers: bool,
@@ -73,11 +84,12 @@ struct Poll<R> {
     readers: Vec<R>,
 }
 
-/// A poll that has counted an answer. It is to be passed to [`ReadIndex::settle`].
+/// Reads that have counted an answer. It is to be passed to [`ReadIndex::settle`].
 pub struct Counted {
     pub id: JournalId,
-    poll: PollId,
+    name: ReadsId,
     had_index: bool,
+    has_index: bool,
 }
 
 /// Questions about journals that are about to be sent, by the shard that gets them.
@@ -120,7 +132,7 @@ impl<R: Reader> ReadIndex<R> {
         machine: &mut impl StateMachine<Reader = R>,
         ids: &[JournalId],
     ) -> Option<(OpId, Heads)> {
-        let (mut polls, mut trip) = (Vec::new(), Micros(0));
+        let (mut polls, mut journals, mut trip) = (Vec::<Poll>::new(), Vec::new(), Micros(0));
         for &id in ids {
             let readers = core::mem::take(&mut self.journals.get_mut(id).readers);
             if readers.is_empty() {
@@ -132,70 +144,87 @@ impl<R: Reader> ReadIndex<R> {
                 machine.on_unreadable(cx, id, readers);
                 continue;
             }
-            trip = trip.max(cx.longest_trip(id.partition));
-            polls.reserve(ids.len() - polls.len());
-            polls.push(Poll::new(cx, id, readers));
+            let owners = cx.electorate(id.partition);
+            let poll = polls.iter().position(|poll| Arc::ptr_eq(&poll.owners, owners)).unwrap_or_else(|| {
+                trip = trip.max(cx.longest_trip(id.partition));
+                polls.push(Poll::of_nearest(cx, owners));
+                polls.len() - 1
+            });
+            let (since, answers) = (cx.partition(id.partition).since, SmallVec::new());
+            journals.reserve(ids.len() - journals.len());
+            journals.push(Reads {
+                id,
+                poll,
+                since,
+                answers,
+                has_registers: false,
+                read_index: None,
+                readers,
+            });
         }
-        let (op, mut queries) = (polls.iter().map(|_| cx.op_id()).min()?, Queries::default());
-        for (number, poll) in (0..).zip(&mut polls) {
+        let (op, mut queries) = (journals.iter().map(|_| cx.op_id()).min()?, Queries::default());
+        for (number, reads) in (0..).zip(&journals) {
             if cx.trace.on() {
-                poll.trace_begin(cx, op + u64::from(number));
+                reads.trace_begin(cx, op + u64::from(number));
             }
-            poll.ask(cx, (op, number), false, &mut queries);
+            reads.ask(cx, (op, number), &polls[reads.poll].asked[1..], false, &mut queries);
         }
         queries.send(cx, op, Message::ReadIndex);
-        let own = (0..).zip(&polls).map(|(number, poll)| (number, Ok(cx.store.head(poll.id)))).collect();
-        let (open_count, patience) = (polls.len(), READ_INDEX_HEDGE_AFTER + trip);
-        self.rounds.insert(op, Round { polls, open_count, is_hedged: false, patience });
+        let own = (0..).zip(&journals).map(|(number, reads)| (number, Ok(cx.store.head(reads.id)))).collect();
+        let (open_count, patience) = (journals.len(), READ_INDEX_HEDGE_AFTER + trip);
+        self.rounds.insert(op, Round { polls, journals, open_count, is_hedged: false, patience });
         cx.arm_hedge(PartId::Journal, op, cx.now().mono + patience);
         Some((op, own))
     }
 
-    /// Counts the answer of an owner, unless it has answered before or the poll is over.
+    /// Counts the answer of an owner, unless it has answered before or the reads are over.
     pub fn count(
         &mut self,
         cx: &mut Context,
         leadership: &Leadership,
-        name @ (op, number): PollId,
+        name @ (op, number): ReadsId,
         (from, head): (MemberId, Head),
     ) -> Option<Counted> {
-        let poll = self.poll(name).filter(|poll| poll.answers.iter().all(|(member, _)| *member != from))?;
+        let Round { polls, journals, .. } = self.rounds.get_mut(op)?;
+        let reads = journals.get_mut(number as usize).filter(|it| it.is_open() && !it.has_answer_of(from))?;
         let last_index =
             if cx.has_bug(Bug::ReadIgnoresAccepted) { head.applied.index } else { head.last_index };
-        poll.answers.push((from, last_index));
-        poll.has_registers |= head.has_registers;
+        reads.answers.push((from, last_index));
+        reads.has_registers |= head.has_registers;
         let traced = if head.last_index == 0 { Answered::Absent } else { Answered::Cell };
         cx.trace_answered(op + u64::from(number), from, traced);
-        let had_index = poll.read_index.is_some();
-        poll.read_index = poll.least_read_index(cx);
-        if let Some(index) = poll.read_index.filter(|_| poll.awaits_import(cx) && poll.is_applied(cx)) {
-            leadership.nudge(cx, poll.id, index + 1);
+        let had_index = reads.read_index.is_some();
+        reads.read_index = reads.least_read_index(cx, &polls[reads.poll].owners);
+        if let Some(index) = reads.read_index.filter(|_| reads.awaits_import(cx) && reads.is_applied(cx)) {
+            leadership.nudge(cx, reads.id, index + 1);
         }
-        Some(Counted { id: poll.id, poll: name, had_index })
+        Some(Counted { id: reads.id, name, had_index, has_index: reads.read_index.is_some() })
     }
 
-    /// Runs the reads of a poll that has counted an answer, or lets them wait for their read index.
+    /// Runs reads that have counted an answer, or lets them wait until their read index is applied.
     pub fn settle(
         &mut self,
         cx: &mut Context,
         machine: &mut impl StateMachine<Reader = R>,
         counted: Counted,
     ) {
-        let Counted { id, poll: name, had_index } = counted;
-        if self.release(cx, machine, name) {
-            if had_index {
-                self.journals.get_mut(id).polls.retain(|waiting| *waiting != name);
-            }
-        } else if !had_index && self.poll(name).is_some_and(|poll| poll.read_index.is_some()) {
-            self.journals.get_mut(id).polls.push(name);
+        let Counted { id, name, had_index, has_index: true } = counted else { return };
+        match (self.release(cx, machine, name), had_index) {
+            (true, true) => self.journals.get_mut(id).indexed.retain(|waiting| *waiting != name),
+            (false, false) => self.journals.get_mut(id).indexed.push(name),
+            _ => {}
         }
     }
 
-    /// Asks all remaining owners, after one has refused.
-    pub fn on_refused(&mut self, cx: &mut Context, name: PollId, queries: &mut Queries) {
-        if let Some(poll) = self.poll(name) {
-            poll.ask(cx, name, true, queries);
+    /// Asks all remaining owners about the journals of a round that are still open.
+    pub fn ask_others(&mut self, cx: &mut Context, op: OpId) {
+        let Some(Round { polls, journals, .. }) = self.rounds.get_mut(op) else { return };
+        let (others, mut queries): (Vec<Members>, Queries) =
+            (polls.iter_mut().map(|poll| poll.add_others(cx)).collect(), Queries::default());
+        for (number, reads) in (0..).zip(&*journals).filter(|(_, reads)| reads.is_open()) {
+            reads.ask(cx, (op, number), &others[reads.poll], true, &mut queries);
         }
+        queries.send(cx, op, Message::ReadIndex);
     }
 
     /// Runs the reads of a journal whose read index is applied now.
@@ -205,26 +234,28 @@ impl<R: Reader> ReadIndex<R> {
         machine: &mut impl StateMachine<Reader = R>,
         id: JournalId,
     ) {
-        for name in core::mem::take(&mut self.journals.get_mut(id).polls) {
+        for name in core::mem::take(&mut self.journals.get_mut(id).indexed) {
             if !self.release(cx, machine, name) {
-                self.journals.get_mut(id).polls.push(name);
+                self.journals.get_mut(id).indexed.push(name);
             }
         }
     }
 
-    /// Runs the reads of a poll if its read index is applied. Returns whether the poll is over.
+    /// Runs reads if their read index is applied. Returns whether they are over.
     fn release(
         &mut self,
         cx: &mut Context,
         machine: &mut impl StateMachine<Reader = R>,
-        name @ (op, number): PollId,
+        (op, number): ReadsId,
     ) -> bool {
-        let Some(poll) = self.poll(name) else { return true };
-        if !poll.is_applied(cx) || poll.awaits_import(cx) {
+        let Some(round) = self.rounds.get_mut(op) else { return true };
+        let Some(reads) = round.journals.get_mut(number as usize).filter(|it| it.is_open()) else {
+            return true;
+        };
+        if !reads.is_applied(cx) || reads.awaits_import(cx) {
             return false;
         }
-        let (id, readers) = (poll.id, core::mem::take(&mut poll.readers));
-        let round = self.rounds.get_mut(op).expect("an open poll has a round");
+        let (id, readers) = (reads.id, core::mem::take(&mut reads.readers));
         round.open_count -= 1;
         if round.open_count == 0 {
             self.rounds.remove(op);
@@ -246,36 +277,30 @@ impl<R: Reader> ReadIndex<R> {
     ) {
         let Some(mut round) = self.rounds.remove(op) else { return };
         if core::mem::replace(&mut round.is_hedged, true) {
-            for Poll { id, readers, .. } in round.polls {
-                self.journals.get_mut(id).polls.retain(|(waiting, _)| *waiting != op);
+            for Reads { id, readers, .. } in round.journals {
+                self.journals.get_mut(id).indexed.retain(|(waiting, _)| *waiting != op);
                 self.reader_count -= readers.len();
                 machine.on_unreadable(cx, id, readers);
             }
             return;
         }
-        let (now, mut queries) = (cx.now().mono, Queries::default());
-        cx.arm_hedge(PartId::Journal, op, now + round.patience);
-        for (number, poll) in (0..).zip(&mut round.polls).filter(|(_, poll)| !poll.readers.is_empty()) {
-            let late = poll.asked.iter().filter(|asked| poll.answers.iter().all(|it| it.0 != **asked));
+        cx.arm_hedge(PartId::Journal, op, cx.now().mono + round.patience);
+        for reads in round.journals.iter().filter(|reads| reads.is_open()) {
+            let late = round.polls[reads.poll].asked.iter().filter(|asked| !reads.has_answer_of(**asked));
             late.for_each(|member| cx.missed(*member));
-            if let Some(index) = poll.read_index {
-                leadership.nudge(cx, poll.id, index);
+            if let Some(index) = reads.read_index {
+                leadership.nudge(cx, reads.id, index);
             }
-            poll.ask(cx, (op, number), true, &mut queries);
         }
-        queries.send(cx, op, Message::ReadIndex);
         self.rounds.insert(op, round);
+        self.ask_others(cx, op);
     }
 
-    /// Loads the keys of the polls from `heads[at]` on into the processor's caches. It changes no outcome.
+    /// Loads the keys of the journals from `heads[at]` on into the processor's caches. It changes no outcome.
     pub fn prefetch(&self, cx: &mut Context, op: OpId, heads: &Heads, at: usize) {
         if let Some(round) = self.rounds.get(op) {
-            cx.prefetch(at, &heads[at..], |(number, _)| round.polls.get(*number as usize)?.wanted());
+            cx.prefetch(at, &heads[at..], |(number, _)| round.journals.get(*number as usize)?.wanted());
         }
-    }
-
-    fn poll(&mut self, (op, number): PollId) -> Option<&mut Poll<R>> {
-        self.rounds.get_mut(op)?.polls.get_mut(number as usize).filter(|poll| !poll.readers.is_empty())
     }
 
     /// Returns the reads of a journal that wait for the next round.
@@ -285,7 +310,7 @@ impl<R: Reader> ReadIndex<R> {
 
     /// Returns the reads of all rounds.
     pub fn polled_readers(&self) -> impl Iterator<Item = &R> {
-        self.rounds.iter().flat_map(|(_, round)| &round.polls).flat_map(|poll| &poll.readers)
+        self.rounds.iter().flat_map(|(_, round)| &round.journals).flat_map(|reads| &reads.readers)
     }
 
     pub fn has_op(&self, op: OpId) -> bool {
@@ -305,22 +330,44 @@ impl<R: Reader> ReadIndex<R> {
 
 impl<R> Default for Waiting<R> {
     fn default() -> Waiting<R> {
-        Waiting { readers: Vec::new(), polls: Vec::new() }
+        Waiting { readers: Vec::new(), indexed: Vec::new() }
     }
 }
 
-impl<R: Reader> Poll<R> {
-    fn new(cx: &Context, id: JournalId, readers: Vec<R>) -> Poll<R> {
-        let (owners, asked) = (cx.electorate(id.partition), Members::from_slice(&[cx.me()]));
-        let (since, answers) = (cx.partition(id.partition).since, SmallVec::new());
-        Poll { id, owners, since, asked, answers, has_registers: false, read_index: None, readers }
+impl Poll {
+    /// Chooses the nearest owners that make a majority with this node.
+    fn of_nearest(cx: &Context, owners: &Arc<Electorate>) -> Poll {
+        let mut asked = Members::from_slice(&[cx.me()]);
+        for owner in nearest(cx, owners.voting_members().filter(|owner| *owner != cx.me())) {
+            if !owners.is_decided(|it| asked.contains(&it)) {
+                asked.push(owner);
+            }
+        }
+        Poll { owners: owners.clone(), asked }
+    }
+
+    /// Adds the usable owners that were not asked yet, and returns them.
+    fn add_others(&mut self, cx: &Context) -> Members {
+        let others = nearest(cx, self.owners.voting_members().filter(|owner| !self.asked.contains(owner)));
+        self.asked.extend_from_slice(&others);
+        others
+    }
+}
+
+impl<R: Reader> Reads<R> {
+    fn is_open(&self) -> bool {
+        !self.readers.is_empty()
+    }
+
+    fn has_answer_of(&self, owner: MemberId) -> bool {
+        self.answers.iter().any(|(member, _)| *member == owner)
     }
 
     /// Returns the least index that covers the answers of a majority. Any majority will do, so also one
     /// without a step that stays uncommitted because disks are full.
-    fn least_read_index(&self, cx: &Context) -> Option<u64> {
+    fn least_read_index(&self, cx: &Context, owners: &Electorate) -> Option<u64> {
         let covers_majority = |index: &u64| {
-            self.owners.is_decided(|owner| self.answers.iter().any(|it| it.0 == owner && it.1 <= *index))
+            owners.is_decided(|owner| self.answers.iter().any(|it| it.0 == owner && it.1 <= *index))
                 || cx.has_bug(Bug::ReadBelievesOneOwner)
         };
         self.answers.iter().map(|(_, last_index)| *last_index).filter(covers_majority).min()
@@ -335,14 +382,17 @@ impl<R: Reader> Poll<R> {
         (self.read_index > Some(0) || self.has_registers) && !cx.store.is_imported(self.id)
     }
 
-    /// Asks the nearest owners that make a majority, or with `is_all` all that were not asked.
-    fn ask(&mut self, cx: &mut Context, (op, number): PollId, is_all: bool, queries: &mut Queries) {
-        for owner in nearest(cx, self.owners.voting_members().filter(|owner| !self.asked.contains(owner))) {
-            if is_all || !self.owners.is_decided(|it| self.asked.contains(&it)) {
-                self.asked.push(owner);
-                cx.trace_asked(op + u64::from(number), owner, is_all, None);
-                queries.add(cx, owner, number, self.id, self.since);
-            }
+    fn ask(
+        &self,
+        cx: &mut Context,
+        (op, number): ReadsId,
+        owners: &[MemberId],
+        is_hedge: bool,
+        queries: &mut Queries,
+    ) {
+        for &owner in owners {
+            cx.trace_asked(op + u64::from(number), owner, is_hedge, None);
+            queries.add(cx, owner, number, self.id, self.since);
         }
     }
 

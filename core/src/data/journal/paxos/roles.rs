@@ -12,7 +12,7 @@ use super::leader::{Action, Demand, Leader, LeaderStatus};
 use super::leadership::Leadership;
 use super::owners::{check_epoch, check_own_epoch, has_void_data, is_sole_owner, may_lead};
 use super::proposal::{Committed, Proposal};
-use super::read_index::{self, Heads, Queries, ReadIndex};
+use super::read_index::{self, Heads, ReadIndex};
 use super::reply_to::ReplyTo;
 use super::space::purpose_of_vote;
 use super::state_machine::StateMachine;
@@ -668,7 +668,7 @@ impl<M: StateMachine> Paxos<M> {
     }
 
     fn on_heads(&mut self, cx: &mut Context, machine: &mut M, member: MemberId, op: OpId, heads: Heads) {
-        let (mut queries, is_peer) = (Queries::default(), member != cx.me());
+        let is_peer = member != cx.me();
         for (at, &(number, head)) in heads.iter().enumerate() {
             if is_peer {
                 self.read_index.prefetch(cx, op, &heads, at);
@@ -676,10 +676,7 @@ impl<M: StateMachine> Paxos<M> {
             if let Err(RefusedWhy::StaleEpoch(epoch)) = head {
                 cx.saw_epoch(member, epoch);
             }
-            let Ok(head) = head else {
-                self.read_index.on_refused(cx, (op, number), &mut queries);
-                continue;
-            };
+            let Ok(head) = head else { continue };
             if let Some(counted) = self.read_index.count(cx, &self.leadership, (op, number), (member, head)) {
                 if is_peer {
                     self.on_commit(cx, machine, ReplyTo { id: counted.id, member, op }, head.applied, 0);
@@ -687,7 +684,9 @@ impl<M: StateMachine> Paxos<M> {
                 self.read_index.settle(cx, machine, counted);
             }
         }
-        queries.send(cx, op, Message::ReadIndex);
+        if heads.iter().any(|(_, head)| head.is_err()) {
+            self.read_index.ask_others(cx, op);
+        }
     }
 
     // --- changes of the owners ---
