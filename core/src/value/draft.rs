@@ -371,6 +371,12 @@ impl<'a> Draft<'a> {
     pub fn latest(&self) -> &WriteSet {
         &self.latest
     }
+
+    /// Whether a transaction leaves nothing but its records: it causes no event and no eviction.
+    pub(super) fn is_plain(&self) -> bool {
+        self.notes.is_none() && self.quota.is_none()
+    }
+
     /// All changes, once no [`Draft::begin`] is open.
     pub fn finish(mut self) -> WriteSet {
         if let Some(notes) = self.notes.take() {

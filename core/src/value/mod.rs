@@ -25,9 +25,9 @@ pub use budget::{Budget, Meter};
 pub use change::{Change, EventClasses};
 pub use command::{Command, Interpreter, Packed, Script};
 pub use commands::{
-    Available, Begin, CHUNK_BYTES, Call, Definition, Effect, End, Item, KeySpec, KvOptions, News, OVERSIZED,
-    Response, Shape, Split, StreamState, Waiting, cursor_of, expiry_in, groups_cursor, hash_at, integer,
-    is_group_row, is_oversized, place_of, version_text, without_zeros,
+    Additions, Available, Begin, CHUNK_BYTES, Call, Definition, Effect, End, Item, KeySpec, KvOptions, News,
+    OVERSIZED, Response, Shape, Split, StreamState, Waiting, cursor_of, expiry_in, groups_cursor, hash_at,
+    integer, is_group_row, is_oversized, place_of, version_text, without_zeros,
 };
 pub use content::Content;
 pub use decimal::Decimal;

@@ -124,7 +124,7 @@ impl Call {
         Call::with(&string::PUT, words)
     }
     #[inline]
-    fn args(&self) -> Args<'_> {
+    pub(super) fn args(&self) -> Args<'_> {
         Args { name: self.definition.name, words: &self.words }
     }
     /// The keys that it names.
@@ -194,10 +194,16 @@ impl Call {
         draft.note(response)
     }
 
+    /// What its arguments cost of a budget.
+    #[inline]
+    pub(super) fn units(&self) -> u64 {
+        self.words.len() as u64 + self.message_bytes / BYTES_IN_UNIT as u64
+    }
+
     #[inline]
     fn run_function(&self, draft: &mut Draft<'_>) -> Result<Response, Stop> {
         let (args, out) = (self.args(), Builder::new(draft.answer_bytes_max));
-        draft.charge(args.len() as u64 + self.message_bytes / BYTES_IN_UNIT as u64)?;
+        draft.charge(self.units())?;
         let mut run = Run { draft, args, out };
         let done = match self.definition.takes(args.len() + 1) {
             true => (self.definition.function)(&mut run),

@@ -78,6 +78,8 @@ pub struct Definition {
     pub is_basic: bool,
     /// It removes what its arguments name, also from a key that a clock hides.
     pub(super) deletes: bool,
+    /// It only adds to a collection of this type, and `additions.rs` can run it on one that is open.
+    pub(super) adds_to: Option<Kind>,
     pub(super) effect: Effect,
     /// Replaces `effect` where that depends on an option.
     pub(super) effect_of: Option<fn(Args<'_>) -> Effect>,
@@ -109,6 +111,7 @@ impl Definition {
             split: None,
             is_basic: false,
             deletes: false,
+            adds_to: None,
             effect,
             effect_of: None,
             stores_from: None,
@@ -125,6 +128,11 @@ impl Definition {
     pub(super) const fn deletes(self) -> Definition {
         Definition { deletes: true, ..self }
     }
+
+    pub(super) const fn adds_to(self, kind: Kind) -> Definition {
+        Definition { adds_to: Some(kind), ..self }
+    }
+
     pub(super) const fn splits(self, split: Split) -> Definition {
         Definition { split: Some(split), ..self }
     }

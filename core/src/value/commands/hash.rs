@@ -14,7 +14,7 @@ use super::key_spec::{DELETE, EXCHANGE, INSERT, INSPECT, READ, UPDATE};
 use super::lifetime::Unit::{AtMillis, AtSeconds, Millis, Seconds};
 use super::named;
 use super::response::Item;
-use super::run::{Done, Fail, NOT_A_FLOAT, Run, integer};
+use super::run::{Args, Done, Fail, NOT_A_FLOAT, Run, integer};
 use super::score::Score;
 use crate::base::Bug;
 use crate::value::Decimal;
@@ -23,9 +23,9 @@ use alloc::string::ToString;
 use expiry::{expire, persist, tell_end};
 
 pub(super) const COMMANDS: &[Definition] = &[
-    Definition::new("hset", -4, &[UPDATE], Adds, |run| set(run, false)).wants(Wants::Fields),
+    Definition::new("hset", -4, &[UPDATE], Adds, |run| set(run, false)).wants(Wants::Fields).adds_to(Hash),
     Definition::new("hget", 3, &[READ], Reads, get).wants(Wants::Fields),
-    Definition::new("hmset", -4, &[UPDATE], Adds, |run| set(run, true)).wants(Wants::Fields),
+    Definition::new("hmset", -4, &[UPDATE], Adds, |run| set(run, true)).wants(Wants::Fields).adds_to(Hash),
     Definition::new("hsetnx", 4, &[INSERT], Adds, set_if_absent).wants(Wants::Fields),
     Definition::new("hmget", -3, &[READ], Reads, get_many).wants(Wants::Names(1)),
     Definition::new("hdel", -3, &[DELETE], Removes, remove).wants(Wants::Names(1)).deletes(),
@@ -55,12 +55,20 @@ fn open<'k>(run: &mut Run<'k, '_>) -> Done<Fields<'k>> {
     Fields::open(run.draft, run.args.get(0))
 }
 
+fn check_pairs(args: Args<'_>) -> Done {
+    if args.len().is_multiple_of(2) { Err(args.wrong_arity()) } else { Ok(()) }
+}
+
 fn set(run: &mut Run<'_, '_>, says_ok: bool) -> Done {
-    let args = run.args;
-    if args.len().is_multiple_of(2) {
-        return Err(run.args.wrong_arity());
-    }
+    check_pairs(run.args)?;
     let mut hash = open(run)?;
+    set_in(run, &mut hash, says_ok)?;
+    hash.save(run.draft)
+}
+
+pub(super) fn set_in(run: &mut Run<'_, '_>, hash: &mut Fields<'_>, says_ok: bool) -> Done {
+    let args = run.args;
+    check_pairs(args)?;
     let before = hash.length();
     for at in (1..args.len()).step_by(2) {
         let old = hash.get(run.draft, args.get(at))?;
@@ -72,9 +80,7 @@ fn set(run: &mut Run<'_, '_>, says_ok: bool) -> Done {
             old.as_ref(),
         )?;
     }
-    let added = hash.length() - before;
-    hash.save(run.draft)?;
-    if says_ok { run.out.push(Item::Ok) } else { run.out.count(added) }
+    if says_ok { run.out.push(Item::Ok) } else { run.out.count(hash.length() - before) }
 }
 
 fn set_if_absent(run: &mut Run<'_, '_>) -> Done {

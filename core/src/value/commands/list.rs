@@ -2,7 +2,7 @@
 
 mod positions;
 
-pub(super) use positions::{List, ends};
+pub(super) use positions::{LEFT, List, RIGHT, ends};
 
 use super::definition::Effect::{Adds, Reads, Removes, Takes};
 use super::definition::{Definition, Timeout, Wants};
@@ -12,13 +12,13 @@ use super::run::{Done, Fail, NOT_POSITIVE, Run, SYNTAX, indexes, length};
 use crate::value::{Kind, REMOVED_ONE_BY_ONE, Stop};
 use alloc::vec::Vec;
 use core::ops::Range;
-use positions::{LEFT, RIGHT, position_of};
+use positions::position_of;
 
 const ENDS: [&str; 2] = ["left", "right"];
 
 pub(super) const COMMANDS: &[Definition] = &[
-    Definition::new("lpush", -3, &[INSERT], Adds, |run| push(run, LEFT, true)),
-    Definition::new("rpush", -3, &[INSERT], Adds, |run| push(run, RIGHT, true)),
+    Definition::new("lpush", -3, &[INSERT], Adds, |run| push(run, LEFT, true)).adds_to(Kind::List),
+    Definition::new("rpush", -3, &[INSERT], Adds, |run| push(run, RIGHT, true)).adds_to(Kind::List),
     Definition::new("lpop", -2, &[TAKE], Takes, |run| pop(run, LEFT)).wants(Wants::Ends),
     Definition::new("rpop", -2, &[TAKE], Takes, |run| pop(run, RIGHT)).wants(Wants::Ends),
     Definition::new("lpushx", -3, &[INSERT], Adds, |run| push(run, LEFT, false)),
@@ -80,11 +80,16 @@ impl List<'_> {
 
 fn push(run: &mut Run<'_, '_>, is_right: bool, creates: bool) -> Done {
     let mut list = List::open(run, 0)?;
-    if creates || list.map.exists() {
-        run.args.from(1).try_for_each(|element| list.push(run.draft, is_right, element))?;
+    if !creates && !list.map.exists() {
+        return run.out.count(0);
     }
-    run.out.count(list.length())?;
+    push_to(run, &mut list, is_right)?;
     list.save(run.draft)
+}
+
+pub(super) fn push_to(run: &mut Run<'_, '_>, list: &mut List<'_>, is_right: bool) -> Done {
+    run.args.from(1).try_for_each(|element| list.push(run.draft, is_right, element))?;
+    run.out.count(list.length())
 }
 
 fn pop(run: &mut Run<'_, '_>, is_right: bool) -> Done {

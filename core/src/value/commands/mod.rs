@@ -36,9 +36,11 @@ mod sorted_set;
 mod stream;
 mod string;
 
+mod additions;
 mod loading;
 mod whole;
 
+pub use additions::Additions;
 pub use available::{Available, KvOptions};
 pub use call::{Call, Waiting};
 pub use chunks::{CHUNK_BYTES, OVERSIZED, is_oversized, without_zeros};

@@ -16,7 +16,7 @@ use core::ops::Range;
 use smallvec::SmallVec;
 
 pub(super) const COMMANDS: &[Definition] = &[
-    Definition::new("sadd", -3, &[INSERT], Adds, add).wants(Wants::Names(1)),
+    Definition::new("sadd", -3, &[INSERT], Adds, add).wants(Wants::Names(1)).adds_to(Set),
     Definition::new("srem", -3, &[DELETE], Removes, |run| named::remove(run, Set))
         .wants(Wants::Names(1))
         .deletes(),
@@ -58,10 +58,14 @@ fn insert(set: &mut Collection<'_>, draft: &mut Draft<'_>, member: &[u8]) -> Don
 
 fn add(run: &mut Run<'_, '_>) -> Done {
     let mut set = run.open(0, Set)?;
+    add_to(run, &mut set)?;
+    set.save(run.draft)
+}
+
+pub(super) fn add_to(run: &mut Run<'_, '_>, set: &mut Collection<'_>) -> Done {
     let before = set.length();
-    run.args.from(1).try_for_each(|member| insert(&mut set, run.draft, member))?;
-    let added = set.length() - before;
-    run.save(set, added)
+    run.args.from(1).try_for_each(|member| insert(set, run.draft, member))?;
+    run.out.count(set.length() - before)
 }
 
 fn contains_many(run: &mut Run<'_, '_>) -> Done {

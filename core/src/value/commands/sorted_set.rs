@@ -14,7 +14,7 @@ use super::definition::{Definition, Timeout, Wants};
 use super::key_spec::{DELETE, EXCHANGE, INSPECT, OVERWRITE, READ, TAKE, UPDATE};
 use super::named;
 use super::response::Item;
-use super::run::{Done, Fail, NOT_A_FLOAT, NOT_POSITIVE, Run, SYNTAX, length};
+use super::run::{Args, Done, Fail, NOT_A_FLOAT, NOT_POSITIVE, Run, SYNTAX, length};
 use super::score::Score;
 use super::set::Operation::{Difference, Intersection, Union};
 use crate::value::{Draft, Kind};
@@ -28,8 +28,10 @@ use smallvec::SmallVec;
 const KIND: Kind = Kind::SortedSet;
 
 pub(super) const COMMANDS: &[Definition] = &[
-    Definition::new("zadd", -4, &[UPDATE], Adds, |run| add(run, false)).wants(Wants::Names(2)),
-    Definition::new("zincrby", 4, &[EXCHANGE], Adds, |run| add(run, true)).wants(Wants::Names(2)),
+    Definition::new("zadd", -4, &[UPDATE], Adds, |run| add(run, false)).wants(Wants::Names(2)).adds_to(KIND),
+    Definition::new("zincrby", 4, &[EXCHANGE], Adds, |run| add(run, true))
+        .wants(Wants::Names(2))
+        .adds_to(KIND),
     Definition::new("zrem", -3, &[DELETE], Removes, remove).wants(Wants::Names(1)).deletes(),
     Definition::new("zcard", 2, &[INSPECT], Reads, |run| length(run, KIND)),
     Definition::new("zscore", 3, &[READ], Reads, |run| scores(run, false)).wants(Wants::Names(1)),
@@ -108,7 +110,16 @@ impl SortedSet<'_> {
 
 /// `ZADD` and `ZINCRBY`.
 fn add(run: &mut Run<'_, '_>, increments: bool) -> Done {
-    let (args, mut first, mut flags) = (run.args, 1, [false, false, false, false, false, increments]);
+    let (pairs, flags) = parse_pairs(run.args, increments)?;
+    add_pairs(run, &pairs, flags)
+}
+
+/// Scores with their members.
+type Pairs<'a> = SmallVec<[(Score, &'a [u8]); 2]>;
+
+/// Returns the pairs and the flags of a `ZADD`.
+pub(super) fn parse_pairs(args: Args<'_>, increments: bool) -> Done<(Pairs<'_>, [bool; 6])> {
+    let (mut first, mut flags) = (1, [false, false, false, false, false, increments]);
     while let Some(flag) = ["nx", "xx", "gt", "lt", "ch", "incr"].iter().position(|word| args.is(first, word))
     {
         (flags[flag], first) = (true, first + 1);
@@ -129,15 +140,26 @@ fn add(run: &mut Run<'_, '_>, increments: bool) -> Done {
         () => Ok(()),
     }?;
     let pair = |at| Ok((Score::parse(args.get(at)).ok_or(NOT_A_FLOAT)?, args.get(at + 1)));
-    let pairs = (first..args.len()).step_by(2).map(pair).collect::<Done<SmallVec<[_; 2]>>>()?;
-    add_pairs(run, &pairs, flags)
+    Ok(((first..args.len()).step_by(2).map(pair).collect::<Done<_>>()?, flags))
 }
 
 /// Gives members scores, and answers as `ZADD` does. The flags are `NX`, `XX`, `GT`, `LT`, `CH` and `INCR`.
 #[inline]
 pub(super) fn add_pairs(run: &mut Run<'_, '_>, pairs: &[(Score, &[u8])], flags: [bool; 6]) -> Done {
+    let mut set = SortedSet::open(run, 0)?;
+    add_to(run, &mut set, pairs, flags)?;
+    set.into_map(run.draft)?.save(run.draft)
+}
+
+/// The same in a set that is open.
+pub(super) fn add_to(
+    run: &mut Run<'_, '_>,
+    set: &mut SortedSet<'_>,
+    pairs: &[(Score, &[u8])],
+    flags: [bool; 6],
+) -> Done {
     let [only_new, only_known, only_greater, only_less, counts_changed, increments] = flags;
-    let (mut set, mut count, mut last) = (SortedSet::open(run, 0)?, 0, None);
+    let (mut count, mut last) = (0, None);
     for &(mut score, member) in pairs {
         let old = set.score_of(run.draft, member)?;
         if if old.is_some() { only_new } else { only_known } {
@@ -155,7 +177,6 @@ pub(super) fn add_pairs(run: &mut Run<'_, '_>, pairs: &[(Score, &[u8])], flags: 
             count += u64::from(old.is_none() || counts_changed);
         }
     }
-    set.into_map(run.draft)?.save(run.draft)?;
     if increments { run.out.push(item_of(last)) } else { run.out.count(count) }
 }
 

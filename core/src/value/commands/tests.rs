@@ -1,6 +1,7 @@
 //! The commands on records in memory: any arguments leave them consistent, their bytes stay as they are, and a change costs what it
 //! touches. The answers are compared with those of a real Redis by a test of the server.
 
+mod additions;
 mod expiry;
 mod field_ends;
 mod flush;

@@ -5,7 +5,7 @@ use crate::data::journal::caller::Verdicts;
 use crate::data::store::JournalId;
 use crate::data::timing::IN_PLACE_TIME;
 use crate::lsm::TOUCH_COUNT;
-use crate::value::{Draft, Interpreter, Stop, Transaction, Verdict};
+use crate::value::{Additions, Draft, Interpreter, Stop, Transaction, Verdict};
 use smallvec::SmallVec;
 
 /// More records would push the first ones out of the processor's caches again.
@@ -42,13 +42,21 @@ fn run_several(
 ) -> Verdicts {
     let (mut verdicts, mut answer_bytes) = (Verdicts::with_capacity(transactions.len()), 0);
     let ends_at = draft.budget.time() + IN_PLACE_TIME;
-    for transaction in transactions {
+    let mut additions = Additions::default();
+    while let next @ [transaction, ..] = &transactions[verdicts.len()..] {
         let time = draft.budget.time();
         let is_full = answer_bytes >= u64::from(transaction.batch_bytes_max);
         if !verdicts.is_empty() && (is_full || time >= ends_at) {
             break;
         }
         draft.budget.end_at(time + IN_PLACE_TIME);
+        if let Some(count) = additions.find(next, answer_bytes, draft)
+            && let Some(together) = additions.run(&next[..count], draft)
+        {
+            answer_bytes += together.iter().map(Verdict::message_bytes).sum::<u64>();
+            verdicts.extend(together);
+            continue;
+        }
         draft.response_index.transaction = verdicts.len();
         // Limits and eviction look at the changes of the present transaction only.
         let writes = transaction.may_write();

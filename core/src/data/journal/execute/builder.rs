@@ -8,8 +8,8 @@ use crate::data::store::JournalId;
 use crate::data::timing::{IN_JOB_TIME, IN_PLACE_TIME, TURN_TIME};
 use crate::message::{Ballot, JournalRequest as Request, Step, StepId, StepParts, Summary};
 use crate::value::{
-    ANSWER_BYTES_MAX, Answers, Draft, Flushing, Interpreter, Meter, Records, Stop, Transaction, Verdict,
-    Version, WriteSet,
+    ANSWER_BYTES_MAX, Additions, Answers, Draft, Flushing, Interpreter, Meter, Records, Stop, Transaction,
+    Verdict, Version, WriteSet,
 };
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
@@ -175,7 +175,9 @@ impl StepBuilder {
         // again.
         let (mut stored_count, mut unstored_bytes) = (0, 0);
         let (mut batch_bytes, mut reads) = (0, ReadsInBatches::default());
-        for (number, transaction) in (0..).zip(request.transactions.iter()) {
+        let mut additions = Additions::default();
+        while let next @ [transaction, ..] = &request.transactions[answers.verdicts.len()..] {
+            let number = answers.verdicts.len() as u32;
             let has_ended = || {
                 answers.verdicts.last().is_some_and(Verdict::ends_batch)
                     && !self.sabotage.is(Bug::BatchPassesRefusal)
@@ -184,6 +186,18 @@ impl StepBuilder {
                 batch_bytes = 0;
             } else if has_ended() || batch_bytes >= u64::from(transaction.batch_bytes_max) {
                 answers.verdicts.push(Verdict::Stopped(Stop::Skipped));
+                continue;
+            }
+            if unstored_bytes <= FREE_ANSWER_BYTES
+                && let Some(together) = self.run_additions(work, (next, batch_bytes), &mut additions, draft)
+            {
+                for (transaction, verdict) in next.iter().zip(together) {
+                    let bytes = verdict.message_bytes();
+                    batch_bytes = bytes + if transaction.batch_bytes_max == 0 { 0 } else { batch_bytes };
+                    self.count(bytes);
+                    answers.verdicts.push(verdict);
+                }
+                (stored_count, unstored_bytes) = (answers.verdicts.len(), 0);
                 continue;
             }
             let step_bytes = draft.latest().bytes;
@@ -204,8 +218,7 @@ impl StepBuilder {
             }
             answers.verdicts.push(verdict);
             batch_bytes += bytes;
-            (self.answer_bytes, self.transaction_count) =
-                (self.answer_bytes + bytes, self.transaction_count + 1);
+            self.count(bytes);
             (stored_count, unstored_bytes) = if has_changed && is_done {
                 (answers.verdicts.len(), 0)
             } else if reads.leave_out(request, number as usize, &answers) {
@@ -235,16 +248,30 @@ impl StepBuilder {
         true
     }
 
-    /// Runs a transaction, and leaves its [`Draft::begin`] open. Returns `None` if it is left to another
-    /// step.
-    fn run(
+    /// Counts a transaction whose answer has so many bytes.
+    fn count(&mut self, answer_bytes: u64) {
+        (self.answer_bytes, self.transaction_count) =
+            (self.answer_bytes + answer_bytes, self.transaction_count + 1);
+    }
+
+    /// Runs the first of the `next` transactions together, if they add to the same collections. That is not tried in
+    /// a job, or while disks lack space, for there each transaction has limits of its own.
+    fn run_additions(
         &mut self,
-        request: &Request,
-        number: u32,
-        transaction: &Transaction,
+        work: Work<'_>,
+        (next, batch_bytes): (&[Transaction], u64),
+        additions: &mut Additions,
         draft: &mut Draft<'_>,
-        interpreter: &mut dyn Interpreter,
-    ) -> Option<Verdict> {
+    ) -> Option<Vec<Verdict>> {
+        let has_room = work.request.full.is_empty() && work.room_bytes == u64::MAX;
+        let count = (has_room && !self.is_job).then(|| additions.find(next, batch_bytes, draft))??;
+        self.grant_time(work.request, draft)?;
+        additions.run(&next[..count], draft)
+    }
+
+    /// Sets the budget of the next transaction, and returns whether that is its whole one. Returns `None` if the
+    /// step has no room or no time for it.
+    fn grant_time(&mut self, request: &Request, draft: &mut Draft<'_>) -> Option<bool> {
         let (is_first, time) = (self.transaction_count == 0, draft.budget.time());
         let is_full = draft.latest().bytes.max(self.answer_bytes) >= self.full_bytes;
         // Reading ahead for a long batch may have used up the turn. With one transaction in each step, that
@@ -261,6 +288,20 @@ impl StepBuilder {
         let share = if self.is_job { IN_JOB_TIME } else { IN_PLACE_TIME };
         draft.budget.end_at(time + if has_budget { time_max } else { share.min(time_max) });
         draft.budget.is_last_attempt = has_budget;
+        Some(has_budget)
+    }
+
+    /// Runs a transaction, and leaves its [`Draft::begin`] open. Returns `None` if it is left to another
+    /// step.
+    fn run(
+        &mut self,
+        request: &Request,
+        number: u32,
+        transaction: &Transaction,
+        draft: &mut Draft<'_>,
+        interpreter: &mut dyn Interpreter,
+    ) -> Option<Verdict> {
+        let has_budget = self.grant_time(request, draft)?;
         draft.begin();
         let is_abandoned = || request.abandoned.contains(&number);
         if has_budget && is_abandoned() {
