@@ -9,7 +9,8 @@ use crate::storage::MemoryDisk;
 use crate::value::{Call, Command, Response, Transaction};
 use alloc::{boxed::Box, vec::Vec};
 
-const KEY: &str = "{t}count";
+/// Its tag is of partition 0, where the keyspace also lies when it is single.
+const KEY: &str = "{bh}count";
 
 /// Twelve members, of which one that is no owner has counted once, and two others have written since.
 struct Story {
@@ -52,7 +53,7 @@ impl Story {
 
     fn write_at(&mut self, others: core::ops::Range<usize>) {
         for at in others {
-            assert!(matches!(self.world.put(self.others[at], 0, "{t}other"), Reply::Written(_)));
+            assert!(matches!(self.world.put(self.others[at], 0, "{bh}other"), Reply::Written(_)));
         }
     }
 
@@ -73,7 +74,7 @@ impl Story {
     /// Returns the size of the accept of one more `SET`, and how many requests its step lists.
     fn next_accept(&mut self) -> (usize, usize) {
         self.world.holds_back = |sent| matches!(message_of(sent), Some(Message::Accept { .. }));
-        self.world.ask(self.others[1], 0, Op::call(Call::of("set", &[b"{t}other", b"value"])));
+        self.world.ask(self.others[1], 0, Op::call(Call::of("set", &[b"{bh}other", b"value"])));
         self.world.run(5);
         let (sent, mut bytes) = (&self.world.held_back[0], Vec::new());
         sent.message.encode(&mut bytes);
@@ -99,7 +100,7 @@ fn an_accept_is_as_large_after_twelve_nodes_have_written_as_after_three() {
     story.next_accept();
     let after_three = story.next_accept();
     story.write_at(3..9);
-    story.owners.clone().into_iter().for_each(|owner| _ = story.world.put(owner, 0, "{t}other"));
+    story.owners.clone().into_iter().for_each(|owner| _ = story.world.put(owner, 0, "{bh}other"));
     story.next_accept();
     assert_eq!(story.world.context(story.owners[0]).store.journal(story.id).requests.iter().len(), 12);
     assert_eq!((story.next_accept(), after_three.1), (after_three, 1));
@@ -119,8 +120,9 @@ fn a_request_runs_once_although_its_owners_have_flushed_and_restarted() {
 #[test]
 fn a_request_runs_once_although_all_keys_were_removed_as_one_span() {
     let mut story = Story::new(Protocols::ALL.newest);
+    story.world.make_single();
     let count = story.world.context(0).config().flush_keys_max;
-    let keys: Vec<_> = (0..count).map(|number| alloc::format!("{{t}}{number}")).collect();
+    let keys: Vec<_> = (0..count).map(|number| alloc::format!("{{bh}}{number}")).collect();
     let pairs: Vec<&[u8]> = keys.iter().flat_map(|key| [key.as_bytes(), b"v"]).collect();
     call(&mut story.world, story.owners[0], "mset", &pairs);
     let flush = [Call::of("exists", &[KEY.as_bytes()]), Call::of(".flush", &[])].map(Command::from);

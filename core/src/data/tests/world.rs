@@ -51,6 +51,8 @@ pub(super) struct World {
     now: Micros,
     members: Vec<Member>,
     view: View,
+    /// See [`Extension::single`].
+    single: u16,
     wires: Vec<Sent>,
     /// Which messages are held back, until the test lets them go.
     pub holds_back: fn(&Sent) -> bool,
@@ -122,6 +124,7 @@ impl World {
             holds_back: |_| false,
             held_back: Vec::new(),
             sent_count: 0,
+            single: 0,
             messages_per_ms: usize::MAX,
             patience: PATIENCE,
             turn_time: None,
@@ -201,6 +204,11 @@ impl World {
         self.set_protocol(if has_journals { Protocols::ALL.newest } else { 0 });
     }
 
+    pub fn make_single(&mut self) {
+        self.single = 1;
+        self.publish();
+    }
+
     pub fn set_protocol(&mut self, protocol: u16) {
         self.protocol = protocol;
         self.publish();
@@ -237,7 +245,7 @@ impl World {
         for (index, member) in self.members.iter_mut().enumerate() {
             let view = View { me: MemberId(index as u16), ..self.view.clone() };
             let now = Now { wall: clocks.wall + member.ahead, ..clocks };
-            let extension = Arc::new(Extension { protocol, ..Extension::default() });
+            let extension = Arc::new(Extension { protocol, single: self.single, ..Extension::default() });
             let clocks = offsets.iter().copied().filter(|(id, _)| *id != view.me).collect();
             member.shard.handle(
                 now,
