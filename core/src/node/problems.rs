@@ -7,6 +7,7 @@ mod catching_up;
 mod conflicts;
 mod copies;
 mod damage;
+mod partitions;
 mod room;
 
 pub use catching_up::CATCHING_UP_SECONDS;
@@ -91,11 +92,13 @@ pub enum Code {
     KeyTooLarge,
     /// The node has a port for cluster clients, and database 0 is not strong and sharded.
     ClusterPortUnusable,
+    /// The cluster has too many members, or too much data, for its number of partitions.
+    PartitionsOutgrown,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 27] = {
+    pub const ALL: [Code; 28] = {
         use Code::*;
         [
             NoMember,
@@ -125,6 +128,7 @@ impl Code {
             NoRoomForValue,
             KeyTooLarge,
             ClusterPortUnusable,
+            PartitionsOutgrown,
         ]
     };
 
@@ -158,6 +162,7 @@ impl Code {
             Code::NoRoomForValue => "no-room-for-value",
             Code::KeyTooLarge => "key-too-large",
             Code::ClusterPortUnusable => "cluster-port-unusable",
+            Code::PartitionsOutgrown => "partitions-outgrown",
         }
     }
 }
@@ -329,6 +334,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
             list.0.extend(room::unstored_value(facts));
             list.0.extend(copies::unsendable_key(view, facts));
             list.0.extend(copies::too_few_members(view));
+            list.0.extend(partitions::outgrown(view, facts));
             list.of_clocks(now, view, &facts.name);
             list.of_removal(now, view, facts);
             list.of_mode(view, facts);

@@ -106,6 +106,8 @@ pub enum Remedy {
     AddNode,
     /// Write or delete the key that the log of this member names.
     ReplaceKey(String),
+    /// Move to a new cluster that has more partitions.
+    MoveToMorePartitions,
 }
 
 impl fmt::Display for Remedy {
@@ -243,6 +245,11 @@ impl fmt::Display for Remedy {
                 f,
                 "search the log of {name} for key-too-large, which names the key; then replace all its siblings with SET \
                  or DEL through {name}"
+            ),
+            Remedy::MoveToMorePartitions => write!(
+                f,
+                "create a new cluster with more --partitions, and move the data with `kvorum backup` and \
+                 `kvorum restore --into-cluster`; this cluster serves as before until then"
             ),
             Remedy::AddNode => write!(f, "add a node: start it with an empty data folder and --join"),
             Remedy::MakeRoomForMove { name, missing_mib, may_drain } => {

@@ -72,6 +72,12 @@ pub struct Share {
     pub lost: u32,
 }
 
+/// The most members over which so many partitions spread evenly: no member leads over a quarter more than its share.
+/// At this number the share is 3.2 partitions, and the busiest member has 4.
+pub fn members_served(partition_count: u16) -> usize {
+    usize::from(partition_count) * 5 / 16
+}
+
 /// Claims `old.len()` partitions for `claimants`, `n` owners each, or all members while they are fewer. Each member's
 /// replicas and primaries are within one of its fair share as far as zones allow, and about as few replicas move as
 /// that takes. Owners in `old` that are no members any more lose what they had.

@@ -28,6 +28,8 @@ pub(crate) mod fixture;
 
 #[doc(hidden)]
 pub use ancestry::{Ancestor, Ancestry};
+#[doc(hidden)]
+pub use claim::members_served;
 pub use claim::{Claim, ClaimReport, Claimants, Share, claim};
 #[doc(hidden)]
 pub use cluster_view::{

@@ -95,8 +95,9 @@ pub struct ServerOptions {
     /// Acknowledgements that a write to an available database 0 waits for (set at --bootstrap; change it with `kvorum keyspace alter`)
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub w: u8,
-    /// Partitions over which the keys are spread, a power of two from 64 to 16384 (set at --bootstrap; cannot be changed)
-    #[arg(long, default_value_t = 1024)]
+    /// Partitions over which the keys are spread, a power of two from 64 to 16384. With --mode strong or redis the
+    /// default is 128 (set at --bootstrap; cannot be changed)
+    #[arg(long, default_value_t = 1024, default_value_ifs = [("mode", "strong", "128"), ("mode", "redis", "128")])]
     pub partitions: u16,
     /// How the owners of partitions are chosen (set at --bootstrap; cannot be changed)
     #[arg(long, default_value = "balanced")]

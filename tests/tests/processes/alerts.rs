@@ -63,6 +63,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("no-room-to-catch-up", "critical", "KvorumCriticalProblem"),
     ("mode-ignored", "warning", "KvorumProblem"),
     ("cluster-port-unusable", "warning", "KvorumProblem"),
+    ("partitions-outgrown", "warning", "KvorumProblem"),
     ("zone-crowded", "warning", "KvorumProblem"),
     ("move-lacks-room", "warning", "KvorumProblem"),
     ("no-spare-room", "warning", "KvorumProblem"),

@@ -69,6 +69,21 @@ fn bootstrap_and_join_are_ignored_on_a_folder_that_belongs_to_a_cluster() {
     }
 }
 
+#[test]
+fn the_mode_sets_the_number_of_partitions_unless_that_is_given() {
+    for (flags, count) in [
+        (&[][..], 1024),
+        (&["--mode", "strong"], 128),
+        (&["--mode", "redis"], 128),
+        (&["--mode", "strong", "--partitions", "256"], 256),
+    ] {
+        let cluster = Cluster::start(1, flags);
+        let text = kvorum_tests::http::get(cluster[0].admin, "/status").unwrap().text();
+        let status: serde_json::Value = serde_json::from_str(&text).unwrap();
+        assert_eq!(status["partition_count"], count, "{flags:?}");
+    }
+}
+
 /// That the server refused, with this exit status, and said all of these.
 fn assert_refused(node: &Node, begin: &[&str], status: i32, said: &[&str]) -> String {
     let output = node.refused(begin);

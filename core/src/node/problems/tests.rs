@@ -209,6 +209,26 @@ fn the_loss_of_a_member_is_warned_of_only_if_a_known_disk_could_not_take_its_sha
 }
 
 #[test]
+fn partitions_are_outgrown_by_members_or_by_bytes_unless_all_databases_are_single() {
+    let found = |view: &ClusterView, gib: u64| {
+        let space = DiskSpace { total_bytes: 1 << 50, free_bytes: 1 << 49, floor_bytes: 0 };
+        let mut disks = Disks::default();
+        disks.members.insert(MemberId(1), DiskUse { space, usual_bytes: gib << 30, ..DiskUse::default() });
+        with_facts(view, Facts { disks: Arc::new(disks), ..Facts::default() })
+    };
+    assert_eq!(found(&cluster(20), 49), []);
+    for (members, gib, said) in
+        [(21, 1, "at most 20 members, and the cluster has 21"), (3, 50, "50 GiB each")]
+    {
+        let mut view = cluster(members);
+        let [(Code::PartitionsOutgrown, text)] = &found(&view, gib)[..] else { panic!("not that problem") };
+        assert!(text.contains(said) && text.contains("restore --into-cluster"), "{text}");
+        Arc::make_mut(&mut view.extension).single = !0;
+        assert_eq!(found(&view, gib), []);
+    }
+}
+
+#[test]
 fn a_node_counts_as_full_if_its_own_share_does_not_fit() {
     let found = |is_another_leaving| {
         let (mut view, mut disks) = (cluster(4), Disks::default());

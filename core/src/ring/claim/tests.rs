@@ -110,6 +110,23 @@ fn members_that_came_together_go_as_cheaply_as_others() {
     }
 }
 
+/// The manual's table of partitions and nodes rests on this.
+#[test]
+fn no_member_is_a_quarter_above_its_share_until_the_partitions_are_outgrown() {
+    for partition_count in [64, 128, 256] {
+        let count = usize::from(partition_count);
+        let mut owners = vec![ids(0..1); count];
+        let is_uneven = |members: &usize| {
+            let claimed = claim(&owners, &apart(&ids(0..*members as u16)), 3);
+            owners = claimed.owners;
+            let is_above = |held: u32, all: usize| held as usize * members * 4 > all * 5;
+            let mut shares = claimed.report.shares.iter();
+            shares.any(|share| is_above(share.primaries, count) || is_above(share.replicas, count * 3))
+        };
+        assert_eq!((3..count).find(is_uneven), Some(members_served(partition_count) + 1));
+    }
+}
+
 #[test]
 fn the_largest_ring_is_claimed_as_well() {
     let mut owners = vec![ids(0..1); 16_384];

@@ -178,6 +178,7 @@ impl World {
         let copies = usize::from(self.cluster.options.n);
         let is_lasting = |problem: &&Problem| {
             is_held_up(problem)
+                || problem.code == Code::PartitionsOutgrown
                 || (problem.code == Code::TooFewMembers && first.topology.members.len() < copies)
                 || self.cluster.hosts.iter().any(|host| {
                     host.offset_ms != 0

@@ -114,7 +114,10 @@ impl World {
             | Remedy::CorrectWrongClock
             | Remedy::CheckClocksOrMove => {}
             // The script says which machines there are, and which release they run.
-            Remedy::AddRoom { .. } | Remedy::AddNode | Remedy::FinishUpgradeToRefill => {}
+            Remedy::AddRoom { .. }
+            | Remedy::AddNode
+            | Remedy::MoveToMorePartitions
+            | Remedy::FinishUpgradeToRefill => {}
             // Only a server has these problems.
             Remedy::FinishUpgrade
             | Remedy::CorrectFile
