@@ -4,7 +4,7 @@ use super::error::CommandError;
 use super::mode_advice::{CROSS_SLOT, NEEDS_STRONG};
 use super::reply::Protocol;
 use crate::base::KeyspaceId;
-use crate::ring::{ClusterView, Keyspace, Mode, slot_of};
+use crate::ring::{ClusterView, Keyspace, Mode, is_of_slot};
 
 /// What routing needs to know of the connection that has sent a command.
 #[derive(Debug, Clone, Copy)]
@@ -54,10 +54,9 @@ impl Scope {
     /// Refuses keys that cannot change in one step.
     pub fn check<'k>(self, mut keys: impl Iterator<Item = &'k [u8]>) -> Result<(), CommandError> {
         let Some(first) = keys.next() else { return Ok(()) };
-        let slot = slot_of(first);
         match self {
             Scope::Nothing => Err(needs_strong()),
-            Scope::Slot if keys.any(|key| slot_of(key) != slot) => Err(CROSS_SLOT.0),
+            Scope::Slot if !is_of_slot(keys, first) => Err(CROSS_SLOT.0),
             _ => Ok(()),
         }
     }

@@ -15,7 +15,7 @@ use super::verb::Verb;
 use super::wait::{self, LastWrite};
 use crate::base::KeyspaceId;
 use crate::data::Op;
-use crate::ring::{ClusterView, slot_of};
+use crate::ring::{ClusterView, is_of_slot, slot_of};
 use crate::value::Call;
 use alloc::{boxed::Box, sync::Arc};
 use bytes::Bytes;
@@ -79,9 +79,9 @@ impl Session {
         // the slot of their first argument.
         let is_drained = || slot_map_of(view, self.keyspace).is_ok_and(|map| map.is_drained());
         let first = keys.next().or_else(|| (verb.may_publish() && is_drained()).then(|| args.get(1)));
-        let Some(slot) = first.map(slot_of) else { return Ok(()) };
-        let map = slot_map_of(view, self.keyspace)?;
-        if keys.any(|key| slot_of(key) != slot) {
+        let Some(first) = first else { return Ok(()) };
+        let (slot, map) = (slot_of(first), slot_map_of(view, self.keyspace)?);
+        if !is_of_slot(keys, first) {
             return Err(CROSS_SLOT);
         }
         // A drained node runs no command. It still queues those of a transaction, whose `EXEC` gives the answer.

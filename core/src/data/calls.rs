@@ -3,7 +3,7 @@
 
 use super::client::{Op, ReadReply, Refusal, Reply, WriteReply, check_size};
 use super::store::cell_of;
-use crate::ring::slot_of;
+use crate::ring::is_of_slot;
 use crate::value::{Call, Draft, Effect, Expiry, Held, Response, Script, Stop, Transaction, Verdict};
 use crate::version::{ExpireWhen, Stamp};
 use alloc::string::ToString;
@@ -92,12 +92,6 @@ impl Op {
         }
         Some(Op::Batch(all))
     }
-}
-
-/// Whether all these keys are of the slot of `first`.
-pub fn is_of_slot<'k>(mut keys: impl Iterator<Item = &'k Bytes>, first: &[u8]) -> bool {
-    let mut slot = None;
-    keys.all(|key| key == first || slot_of(key) == *slot.get_or_insert_with(|| slot_of(first)))
 }
 
 impl ReplyKind {

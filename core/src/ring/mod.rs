@@ -45,6 +45,8 @@ pub use placement::{Placement, TOKEN_COUNT_DEFAULT, TOKEN_COUNT_MAX};
 pub use report::Report;
 #[doc(hidden)]
 pub use settings::{CacheLimits, EvictionPolicy, Settings};
+#[doc(hidden)]
+pub use slot::is_of_slot;
 pub use slot::{SLOT_COUNT, partition_of, partition_of_key, slot_of};
 #[doc(hidden)]
 pub use slot_map::{ClusterNode, SlotMap};

@@ -57,6 +57,23 @@ pub fn slot_of(key: &[u8]) -> Slot {
     Slot(crc16(hashed) % SLOT_COUNT)
 }
 
+/// Whether all these keys are of the slot of `first`. Most such keys begin with the same tag, and need no sum.
+pub fn is_of_slot<K: AsRef<[u8]>>(mut keys: impl Iterator<Item = K>, first: &[u8]) -> bool {
+    let (mut head, mut slot) = (None, None);
+    keys.all(|key| {
+        let key = key.as_ref();
+        key == first
+            || head.get_or_insert_with(|| through_tag(first)).is_some_and(|head| key.starts_with(head))
+            || slot_of(key) == *slot.get_or_insert_with(|| slot_of(first))
+    })
+}
+
+/// Returns a key up to the brace that closes its hash tag.
+fn through_tag(key: &[u8]) -> Option<&[u8]> {
+    let open = key.iter().position(|byte| *byte == b'{')?;
+    Some(&key[..open + hash_tag(key)?.len() + 2])
+}
+
 /// Whether there is a `{` in it, eight bytes at a time: most keys have none.
 fn has_brace(key: &[u8]) -> bool {
     const ONES: u64 = u64::MAX / 255;
@@ -81,6 +98,18 @@ pub fn partition_of_key(key: &[u8], partition_count: u16) -> PartitionId {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn keys_are_of_one_slot_exactly_if_their_sums_say_so() {
+        let keys = [
+            "", "a", "ab", "{a}", "{a}1", "{a", "{ab}", "x{a}", "x{b}", "{}a", "{}b", "{}{a}", "}{a}", "{{a}",
+        ];
+        for first in keys.map(str::as_bytes) {
+            for key in keys.map(str::as_bytes) {
+                assert_eq!(is_of_slot([first, key].iter(), first), slot_of(first) == slot_of(key));
+            }
+        }
+    }
 
     #[test]
     fn slots_are_those_of_redis_cluster() {

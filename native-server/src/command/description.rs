@@ -189,7 +189,7 @@ impl Description {
         if let Some(target) = self.definition.and_then(|row| row.target(args.len(), &|at| args.get(at))) {
             return Some([(1, &self.specs[0])].into_iter().chain(target.zip(self.specs.last())).collect());
         }
-        let mut keys = Vec::new();
+        let mut keys = Vec::with_capacity(args.len().min(16));
         for spec in self.specs.iter().filter(|spec| !spec.has_flag("not_key")) {
             keys.extend(spec.indexes(args.len(), |index| args.get(index))?.map(|index| (index, spec)));
         }

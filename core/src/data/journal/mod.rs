@@ -47,7 +47,7 @@ pub use execute::{Loan, Tools, run_job};
 pub use paxos::Inherited;
 pub use upkeep::ended_range;
 
-use super::calls::{StepFacts, is_of_slot, transactions_of};
+use super::calls::{StepFacts, transactions_of};
 use super::catch_up::{Progress, Standing};
 use super::client::{Client, MAY_BE_OLD, Op, Refusal, RequestId, Requester};
 use super::context::{Context, Envelope, Part};
@@ -62,6 +62,7 @@ use crate::base::{BTreeSet, Epoch, MemberId, Micros, Order, PartitionId, Random}
 use crate::message::{Awaited, Decline, JournalMessage as Message, JournalPacket, JournalRequest};
 use crate::message::{KeyRange, OpId, RefusedWhy};
 use crate::ring::ClusterView;
+use crate::ring::is_of_slot;
 use crate::value::{Transaction, Version, WriteSet};
 use crate::version::{Hlc, Stamp};
 use alloc::{boxed::Box, vec::Vec};

@@ -300,7 +300,10 @@ fn overwrite(run: &mut Run<'_, '_>, offset: Option<u32>, part: &[u8]) -> Done {
 }
 
 fn get_many(run: &mut Run<'_, '_>) -> Done {
-    let values = (0..run.args.len()).map(|at| run.held(at)).collect::<Done<Vec<_>>>()?;
+    let mut values = Vec::with_capacity(run.args.len());
+    for at in 0..run.args.len() {
+        values.push(run.held(at)?);
+    }
     if values.iter().flatten().any(Held::is_oversized) {
         return Err(Fail::error(OVERSIZED));
     }
