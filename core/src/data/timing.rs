@@ -163,6 +163,9 @@ const _: () = assert!(
 
 /// No step begins once steps have taken this much of a turn.
 pub const TURN_TIME: Micros = times(2, IN_PLACE_TIME);
+/// The same behind a step that has swept. No client waits for a sweep, but one that takes several turns waits
+/// for the sweeps of each.
+pub const SWEEP_TURN_TIME: Micros = Micros::from_millis(1);
 /// The limit for a transaction of a job that is not its first. A job takes no further one after this time.
 pub const IN_JOB_TIME: Micros = times(10, IN_PLACE_TIME);
 

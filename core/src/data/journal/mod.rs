@@ -352,8 +352,9 @@ impl Journals {
             let Some(id) = self.parts.schedule.next_to_run() else { break };
             is_turn_used |= self.paxos.apply_slice(cx, &mut self.parts, id);
             self.parts.run_loaded(cx, id, tools);
+            let was_due = self.parts.upkeep.is_due(id);
             self.lead(cx, id, tools);
-            if execute::is_turn_over(&mut tools.meter) {
+            if execute::is_turn_over(&mut tools.meter, was_due && !self.parts.upkeep.is_due(id)) {
                 is_turn_used = true;
                 break;
             }

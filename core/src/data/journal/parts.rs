@@ -101,7 +101,7 @@ impl Parts {
         while let Some(read) = self.reads.take_loaded(id) {
             let outcome = self.reads.run(cx, (&mut self.executor, &mut self.responder), read, Some(tools));
             self.after_read(cx, outcome);
-            if is_turn_over(&mut tools.meter) && self.reads.has_loaded(id) {
+            if is_turn_over(&mut tools.meter, false) && self.reads.has_loaded(id) {
                 return self.schedule.run_soon(id);
             }
         }

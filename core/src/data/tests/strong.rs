@@ -446,6 +446,23 @@ fn a_batch_shares_a_step_although_reading_ahead_has_used_up_the_turn() {
 }
 
 #[test]
+fn a_long_sweep_ends_the_turn() {
+    let mut world = World::strong(3, 3);
+    let keys = (0..60).map(|number| alloc::format!("k{number}")).filter(|key| world.place(key).1[0] == 0);
+    let keys: Vec<_> = keys.collect();
+    keys.iter().for_each(|key| _ = world.ask(0, 0, call("psetex", &[key.as_bytes(), b"100", b"v"])));
+    world.run(50);
+    world.turn_time = Some(Micros::from_millis(2));
+    let steps_of_turn = |_| {
+        let before = world.context(0).counters.steps;
+        world.run(1);
+        world.context(0).counters.steps - before
+    };
+    let steps: Vec<u64> = (0..3_000).map(steps_of_turn).filter(|count| *count > 0).collect();
+    assert!(steps.len() > 10 && steps.iter().all(|count| *count == 1), "{steps:?}");
+}
+
+#[test]
 fn an_owner_among_a_hundred_members_soon_fetches_the_steps_that_it_has_missed() {
     let mut world = World::strong(100, 3);
     let key = world.key_owned_by(60);

@@ -74,7 +74,9 @@ impl Shards {
         started.filter(|shard| shard.owner == cx.thread).fold(until, |until, shard| shard.arm(now, until))
     }
 
-    /// Drives every shard that has work. Returns whether one has replied to this thread.
+    /// Drives every shard that has work, once. Mail that comes meanwhile waits for the owner's next turn, or
+    /// background work that each sync renews would keep a thread from its sockets. Returns whether a shard has
+    /// replied to this thread.
     pub fn drive_all(&mut self, cx: &mut Context<'_>, outputs: &mut impl Outputs) -> bool {
         for (index, shard) in cx.shared.shards().iter().take(cx.out.shards.len()).enumerate() {
             let is_due =
@@ -82,7 +84,7 @@ impl Shards {
             if cx.out.shards[index].is_empty() && !is_due {
                 continue;
             }
-            while let Some(mut driver) = shard.try_lock().or_else(|| {
+            if let Some(mut driver) = shard.try_lock().or_else(|| {
                 let queue = Some(&mut cx.out.shards[index]).filter(|queue| !queue.is_empty())?;
                 let request = |(id, request)| ShardMail::Input(Input::Request { id, request });
                 shard.inbox.leave(queue.mail.drain(..).chain(queue.requests.drain(..).map(request)));
@@ -94,14 +96,8 @@ impl Shards {
                 turn.perform(index, &mut driver);
                 publish(cx, index, shard, &mut driver);
                 drop(driver);
-                if !shard.needs_owner() {
-                    break;
-                }
-                if !shard.inbox.has_mail() {
-                    if shard.owner != cx.thread {
-                        cx.shared.mailboxes[shard.owner].notify();
-                    }
-                    break;
+                if shard.needs_owner() && shard.owner != cx.thread {
+                    cx.shared.mailboxes[shard.owner].notify();
                 }
             }
         }

@@ -171,11 +171,15 @@ impl<'a> DataThread<'a> {
                 self.serve_ready();
             }
             let out = &self.cx.out;
-            if !has_replied && out.control.is_empty() && out.shards.iter().all(ShardQueue::is_empty) {
+            let has_queued = !out.control.is_empty() || !out.shards.iter().all(ShardQueue::is_empty);
+            if !has_replied && !has_queued {
                 break;
             }
             self.read_clock();
             has_time = self.cx.now.mono < ends_at;
+            if !has_time && !has_queued {
+                break;
+            }
         }
         if let Some(joining) = self.control.as_mut().and_then(|control| control.joining(&self.cx)) {
             self.peers.log_joining(&self.cx, joining);

@@ -28,7 +28,7 @@ use crate::data::pending::Token;
 use crate::data::store::JournalId;
 #[cfg(doc)]
 use crate::data::timing::IN_PLACE_TIME;
-use crate::data::timing::TURN_TIME;
+use crate::data::timing::{SWEEP_TURN_TIME, TURN_TIME};
 use crate::message::{Ballot, OpId, StepId};
 use crate::value::{Interpreter, Meter, Stop, Totals, Transaction, Version, WriteSet};
 use builder::StepBuilder;
@@ -71,8 +71,8 @@ pub enum NotBuilt {
 }
 
 /// Whether the driver should do its other work first.
-pub fn is_turn_over(meter: &mut Option<&mut dyn Meter>) -> bool {
-    meter.as_mut().is_some_and(|meter| meter.time() >= TURN_TIME)
+pub fn is_turn_over(meter: &mut Option<&mut dyn Meter>, has_swept: bool) -> bool {
+    meter.as_mut().is_some_and(|meter| meter.time() >= if has_swept { SWEEP_TURN_TIME } else { TURN_TIME })
 }
 
 #[derive(Debug, Clone)]

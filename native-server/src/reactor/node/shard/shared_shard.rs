@@ -113,7 +113,7 @@ impl SharedShard {
         until
     }
     /// Whether there is mail, or a timer that the owner would sleep past. Every holder of the lock must ask this after
-    /// unlocking, and then drive the shard again or wake the owner.
+    /// unlocking, and then wake the owner unless it is that.
     pub fn needs_owner(&self) -> bool {
         fence(Ordering::SeqCst);
         self.inbox.has_mail() || self.wake_at().0 < self.armed_at.load(Ordering::SeqCst)
