@@ -10,7 +10,7 @@ use super::io::{Config, Input, Output, StepJob, Wanted, WorkDone, wanted_by_mess
 use super::journal::{self, Tools};
 use super::parts::Parts;
 use super::pending::PartId;
-use super::store::Store;
+use super::store::{JournalId, Store};
 use super::timers::Timer;
 use super::timing::SILENT_AFTER;
 use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, PartitionId};
@@ -214,6 +214,12 @@ impl Shard {
         let mut rest = parts.into_iter();
         for done in 0.. {
             self.cx.prefetch_inputs(done, rest.as_slice(), |(_, part)| wanted_by_message(part));
+            self.cx.store.prefetch_steps(done, rest.as_slice(), |(partition, part)| match part {
+                DataMessage::Journal(packet) => {
+                    Some(JournalId { partition: *partition, keyspace: packet.keyspace })
+                }
+                _ => None,
+            });
             let Some((partition, message)) = rest.next() else { return };
             self.on_message(from, partition, message);
         }

@@ -2,7 +2,7 @@
 
 use super::{Context, PartitionStatus, Pressures, WallClock};
 use crate::base::trace::Trace;
-use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, Random, ShardIndex};
+use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, PartitionId, Random, ShardIndex};
 use crate::data::io::{Config, Counters, Outbox, Output, Wanted, Work};
 use crate::data::pending::{OpIds, Token};
 use crate::data::store::{PageResult, Store, Until};
@@ -130,7 +130,16 @@ impl Context {
             self.store.prefetch(view, done, rest, key_of);
         }
     }
-    /// The same for new inputs. It leaves out strong reads that first ask other owners, because their round prefetches them.
+
+    /// See [`Store::prefetch_in`].
+    #[inline]
+    pub fn prefetch_in(&mut self, partition: PartitionId, wanted: &[Wanted<'_>]) {
+        if let Some(view) = &self.view {
+            self.store.prefetch_in(view, partition, wanted);
+        }
+    }
+
+    /// [`Context::prefetch`] for new inputs. It leaves out strong reads that first ask other owners, because their round prefetches them.
     #[inline]
     pub fn prefetch_inputs<'a, T>(
         &mut self,

@@ -18,7 +18,8 @@ pub fn prefetch(cx: &mut Context, id: JournalId, transactions: &[Transaction]) {
         let (is_write, room) = (transaction.may_write(), PREFETCHED_COUNT_MAX - wanted.len());
         transaction.keys().take(room).for_each(|key| wanted.push((id.keyspace, &key[..], is_write)));
     }
-    wanted.chunks(TOUCH_COUNT).for_each(|chunk| cx.prefetch(0, chunk, |it| Some(*it)));
+    wanted.dedup();
+    cx.prefetch_in(id.partition, &wanted);
 }
 
 /// Runs transactions in their order, until one is stopped or they have used up their room or their time.
