@@ -75,6 +75,17 @@ impl Writer<'_> {
         }
         self.0.push(value as u8);
     }
+
+    /// The same bytes as [`Writer::varint`], and faster for a reading of a clock, which takes nine.
+    #[inline]
+    pub(crate) fn clock_varint(&mut self, mut value: u64) {
+        if value >> 56 != 0 {
+            self.raw(&core::array::from_fn::<u8, 8, _>(|at| (value >> (7 * at)) as u8 | 0x80));
+            value >>= 56;
+        }
+        self.varint(value);
+    }
+
     /// A varint length, then the bytes.
     #[inline]
     pub fn bytes(&mut self, value: &[u8]) {
@@ -183,6 +194,19 @@ impl<'a> Reader<'a> {
             _ => self.long_varint(),
         }
     }
+
+    /// The same as [`Reader::varint`], and faster for a reading of a clock.
+    #[inline]
+    pub(crate) fn clock_varint(&mut self) -> Result<u64, DecodeError> {
+        match self.bytes[self.offset..].first_chunk::<9>() {
+            Some(nine) if nine[..8].iter().fold(!nine[8], |all, byte| all & byte) >= 0x80 => {
+                self.offset += nine.len();
+                Ok(nine.iter().rfold(0, |value, byte| value << 7 | u64::from(byte & 0x7f)))
+            }
+            _ => self.varint(),
+        }
+    }
+
     #[inline]
     fn long_varint(&mut self) -> Result<u64, DecodeError> {
         let (mut value, mut shift) = (0u64, 0);
@@ -249,6 +273,20 @@ impl<'a> Reader<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn varints_of_clocks_are_ordinary_varints() {
+        for value in (0..64).flat_map(|bits| [1 << bits, (1 << bits) - 1, 0xa5c3_96e1_78f0_5a3c >> bits]) {
+            let (mut plain, mut fast) = (Vec::new(), Vec::new());
+            Writer(&mut plain).varint(value);
+            Writer(&mut fast).clock_varint(value);
+            assert_eq!(plain, fast);
+            assert!(Reader::new(&plain[..plain.len() - 1]).clock_varint().is_err());
+            fast.extend([0x81; 9]);
+            let mut r = Reader::new(&fast);
+            assert_eq!((r.clock_varint(), r.offset()), (Ok(value), plain.len()));
+        }
+    }
 
     #[test]
     fn varints_read_back_and_take_the_bytes_they_say() {

@@ -5,7 +5,12 @@ use alloc::{string::String, vec::Vec};
 /// A byte string as lower-case hexadecimal digits: contexts survive a terminal that way.
 pub fn to_hex(bytes: &[u8]) -> String {
     let digit = |nibble: u8| char::from_digit(u32::from(nibble), 16).unwrap_or('0');
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
+    let mut text = String::with_capacity(2 * bytes.len());
+    for byte in bytes {
+        text.push(digit(byte >> 4));
+        text.push(digit(byte & 15));
+    }
+    text
 }
 
 /// What [`to_hex`] made; `None` for anything else.

@@ -104,7 +104,7 @@ impl Parts {
             ReadAnswer { op, answer } => self.available.on_read_answer(cx, from, op, answer),
             // It would begin another operation. Its sender asks again.
             Forward(_) if self.op_count() >= IN_FLIGHT_MAX => {}
-            Forward(put) => self.available.on_forward(cx, head, put),
+            Forward(put) => self.available.on_forward(cx, head, *put),
             ForwardAnswer { op, answer } => self.available.on_forward_answer(cx, from, op, answer),
             Journal(message) => self.journals.on_message(cx, head, message),
             Scan(_) | ScanPage { .. } | Count { .. } | CountAnswer { .. } => {

@@ -317,7 +317,7 @@ pub enum DataMessage {
     /// To [`DataMessage::Read`].
     ReadAnswer { op: OpId, answer: ReadAnswer },
     /// A put on its way to the owner that gives it its dot.
-    Forward(Forward),
+    Forward(Box<Forward>),
     /// To [`DataMessage::Forward`].
     ForwardAnswer { op: OpId, answer: ForwardAnswer },
     /// A question for the cells of a partition. The asker tells the branches of the trees that it has already, and cells of those
@@ -399,7 +399,6 @@ impl DataMessage {
             | DataMessage::WriteAnswer { op, .. }
             | DataMessage::Read(Read { op, .. })
             | DataMessage::ReadAnswer { op, .. }
-            | DataMessage::Forward(Forward { op, .. })
             | DataMessage::ForwardAnswer { op, .. }
             | DataMessage::Pull(Pull { op, .. }, _)
             | DataMessage::PullPage { op, .. }
@@ -414,6 +413,7 @@ impl DataMessage {
             | DataMessage::RoundDone { op, .. }
             | DataMessage::SumsAsked { op, .. }
             | DataMessage::SumsTold { op, .. } => *op,
+            DataMessage::Forward(put) => put.op,
             DataMessage::Journal(message) => message.op,
             DataMessage::Pressure { .. } | DataMessage::Bundle(_) => 0,
         }
@@ -423,9 +423,7 @@ impl DataMessage {
         match self {
             DataMessage::Write(Write { key, cell, .. }) => 64 + key.len() + cell.len(),
             DataMessage::ReadAnswer { answer: ReadAnswer::Cell(cell), .. } => 64 + cell.len(),
-            DataMessage::Forward(Forward { key, value, .. }) => {
-                96 + key.len() + value.as_ref().map_or(0, Bytes::len)
-            }
+            DataMessage::Forward(put) => 96 + put.key.len() + put.value.as_ref().map_or(0, Bytes::len),
             DataMessage::PullPage { page: Some((cells, _)), .. } => {
                 cells.iter().map(|cell| 16 + cell.key.len() + cell.cell.len()).sum::<usize>() + 64
             }

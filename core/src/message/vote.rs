@@ -63,13 +63,13 @@ pub enum Answer<V> {
 impl Ballot {
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
-        w.varint(self.round);
+        w.clock_varint(self.round);
         w.u16(self.member);
         w.u64(self.nonce);
     }
     /// Reads what [`Ballot::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Result<Ballot, DecodeError> {
-        Ok(Ballot { round: r.varint()?, member: r.u16()?, nonce: r.u64()? })
+        Ok(Ballot { round: r.clock_varint()?, member: r.u16()?, nonce: r.u64()? })
     }
     /// As one word in events: round and member.
     pub fn word(&self) -> u64 {

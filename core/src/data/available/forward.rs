@@ -152,7 +152,7 @@ impl Available {
             is_final,
         };
         cx.trace_asked(op.id, to, false, None);
-        cx.send(to, spec.partition, DataMessage::Forward(put));
+        cx.send(to, spec.partition, DataMessage::Forward(Box::new(put)));
         GOES_ON
     }
     /// The view changed: if nobody who was asked can still do it, the next one is asked at once.

@@ -156,15 +156,18 @@ impl Available {
                 hoped.vote(*member, Sabotage::NONE);
             }
         }
-        let mut holders = op.plan.holders();
-        holders.retain(|(holder, _)| !op.asked.iter().any(|(asked, _)| asked == holder));
         let is_behind = cx.status.is_behind(op.partition);
-        holders.order_by_key(|(holder, fallback_for)| {
-            let distance = if *holder == me { (is_behind, false, Micros(0)) } else { cx.distance(*holder) };
-            (fallback_for.is_some(), *holder != me || is_behind, distance)
-        });
+        let mut holders = SmallVec::<[_; 4]>::new();
+        for (holder, fallback_for) in op.plan.holders() {
+            if !op.asked.iter().any(|(asked, _)| *asked == holder) {
+                let distance = if holder == me { (is_behind, false, Micros(0)) } else { cx.distance(holder) };
+                let rank = (fallback_for.is_some(), holder != me || is_behind, distance);
+                holders.push((rank, holder, fallback_for));
+            }
+        }
+        holders.order_by_key(|(rank, ..)| *rank);
         let mut to_ask: SmallVec<[(MemberId, Option<MemberId>); 4]> = SmallVec::new();
-        for (holder, fallback_for) in holders {
+        for (_, holder, fallback_for) in holders {
             if is_heard(cx, &hoped) {
                 break;
             }

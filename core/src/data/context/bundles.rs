@@ -11,8 +11,8 @@ const BYTES_MAX: usize = 64 << 10;
 #[derive(Debug, Clone, Default)]
 pub struct Bundles {
     open: VecMap<MemberId, Bundle>,
-    /// The number of parts of the last bundle. The next one begins with room for as many.
-    last_count: usize,
+    /// A new bundle has room for so many parts: as many as the largest of the last ones had.
+    room_count: usize,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -29,7 +29,7 @@ impl Bundles {
             self.close(out, to);
             return out.push(Output::Send { to, partition, message });
         };
-        let empty = || Bundle { parts: Vec::with_capacity(self.last_count), bytes: 0 };
+        let empty = || Bundle { parts: Vec::with_capacity(self.room_count), bytes: 0 };
         let bundle = self.open.entry(to).or_insert_with(empty);
         bundle.parts.push((partition, message));
         bundle.bytes += bytes;
@@ -49,7 +49,7 @@ impl Bundles {
     pub fn close_all(&mut self, out: &mut Outbox) -> bool {
         let has_any = !self.open.is_empty();
         self.open.retain(|to, bundle| {
-            self.last_count = bundle.parts.len();
+            self.room_count = bundle.parts.len().max(self.room_count * 31 / 32);
             out.push(core::mem::take(bundle).into_output(*to));
             false
         });

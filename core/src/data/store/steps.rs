@@ -19,6 +19,9 @@ const DELETED_ONE_BY_ONE: u64 = 256;
 /// Steps of a smaller size are mostly deleted before they reach a table.
 const FLUSHED_BYTES_MIN: u64 = 64 << 10;
 
+/// A larger buffer is not kept for the next write.
+const SCRATCH_BYTES_MAX: usize = 64 << 10;
+
 /// A low disk has this part of its reserve for accepted steps that it cannot apply yet.
 const BACKLOG_PART: u64 = 32;
 /// And this part for applied steps that other owners lack. Half of that covers the backlogs of two of them.
@@ -414,13 +417,17 @@ impl Store {
         }
     }
     fn push_step(&mut self, id: JournalId, ballot: Ballot, step: &Step) {
-        let mut record = Vec::with_capacity(20 + step.bytes().len());
+        let mut record = core::mem::take(&mut self.journals.scratch);
         ballot.encode(&mut Writer(&mut record));
         record.extend_from_slice(step.bytes());
         // Most steps are deleted within moments, and their tombstones would start compactions of all levels.
         match step.id.index > self.journal(id).last_index() {
             true => self.batch.create(&step_key(id, step.id.index), &record),
             false => self.batch.put(&step_key(id, step.id.index), &record, false),
+        }
+        if record.capacity() <= SCRATCH_BYTES_MAX {
+            record.clear();
+            self.journals.scratch = record;
         }
     }
     /// `step` is that of the changes, if they are made to the records in use. `source` has their bytes, and may be stored already.

@@ -102,9 +102,7 @@ fn key_of_others(node: &Alone) -> Bytes {
 /// What an owner says to a put that was handed to it.
 fn said(answer: ForwardAnswer) -> impl Fn(MemberId, &DataMessage) -> Option<DataMessage> {
     move |_, message| match message {
-        DataMessage::Forward(Forward { op, .. }) => {
-            Some(DataMessage::ForwardAnswer { op: *op, answer: answer.clone() })
-        }
+        DataMessage::Forward(put) => Some(DataMessage::ForwardAnswer { op: put.op, answer: answer.clone() }),
         _ => None,
     }
 }
@@ -264,7 +262,7 @@ fn a_put_that_is_sent_again_has_to_outrun_an_expiry_that_was_set_meanwhile() {
             lifetime_ms: 1_000,
             is_final: false,
         };
-        node.hear(1, PartitionId(0), DataMessage::Forward(put))
+        node.hear(1, PartitionId(0), DataMessage::Forward(put.into()))
     };
 
     let behind = DataMessage::ForwardAnswer { op: 1, answer: ForwardAnswer::Behind(mark.stamp) };
@@ -293,12 +291,12 @@ fn an_owner_tells_a_late_put_from_one_of_a_clock_that_is_ahead() {
             lifetime_ms: 1_000,
             is_final: false,
         };
-        node.hear(1, PartitionId(0), DataMessage::Forward(put)).into_iter().find_map(
-            |message| match message {
+        node.hear(1, PartitionId(0), DataMessage::Forward(put.into())).into_iter().find_map(|message| {
+            match message {
                 DataMessage::ForwardAnswer { answer, .. } => Some(answer),
                 _ => None,
-            },
-        )
+            }
+        })
     };
     assert_eq!(answer_to(&mut node, wall - 5_300), Some(ForwardAnswer::Expired(300)));
     assert_eq!(answer_to(&mut node, wall - 4_000), None, "it is at work");

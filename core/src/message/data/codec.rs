@@ -275,7 +275,7 @@ impl DataMessage {
                     }
                     context = Some(seen);
                 }
-                DataMessage::Forward(Forward {
+                DataMessage::Forward(Box::new(Forward {
                     op,
                     epoch,
                     keyspace,
@@ -287,7 +287,7 @@ impl DataMessage {
                     w: r.u8()?,
                     lifetime_ms: r.u32()?,
                     is_final: flags & 4 != 0,
-                })
+                }))
             }
             6 => DataMessage::ForwardAnswer { op: r.u64()?, answer: read_forward_answer(r)? },
             13 => {

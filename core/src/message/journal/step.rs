@@ -196,11 +196,13 @@ impl Step {
     pub fn decode(bytes: Bytes) -> Result<Step, DecodeError> {
         let r = &mut Reader::within(Some(&bytes), &bytes);
         let (id, after, summary) = (StepId::decode(r)?, Ballot::decode(r)?, Summary::decode(r)?);
-        let (flags, freed_bytes, mut answers) = (r.u8()?, r.varint()?, Vec::new());
+        let (flags, freed_bytes) = (r.u8()?, r.varint()?);
         if id.index == 0 {
             return Err(r.error("the index of a step"));
         }
-        for _ in 0..r.count(17)? {
+        let answer_count = r.count(17)?;
+        let mut answers = Vec::with_capacity(answer_count);
+        for _ in 0..answer_count {
             answers.push((Actor(r.u64()?), Hlc(r.u64()?), kept_part(r)?));
         }
         let mut removed = Vec::new();
@@ -273,8 +275,8 @@ impl Deref for Step {
 
 /// Reads bytes that may be kept for long. They are copied unless they are large, so that they do not keep a larger buffer alive.
 pub(super) fn kept_part(r: &mut Reader<'_>) -> Result<Bytes, DecodeError> {
-    let part = r.owned()?;
-    Ok(if part.len() < 1 << 20 { Bytes::copy_from_slice(&part) } else { part })
+    let is_large = r.clone().varint()? >= 1 << 20;
+    if is_large { r.owned() } else { Ok(Bytes::copy_from_slice(r.bytes()?)) }
 }
 
 fn read_change<'a>(r: &mut Reader<'a>) -> Result<Change<'a>, DecodeError> {

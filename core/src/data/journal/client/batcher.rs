@@ -102,7 +102,9 @@ impl Batcher {
     pub fn begin_request(&mut self, cx: &mut Context, leadership: &Leadership, id: JournalId) {
         let (actor, queue) = (self.actor(cx), self.journals.get_mut(id));
         let Some(op) = queue.op.filter(|_| queue.can_begin()) else { return };
-        let (mut transactions, mut callers, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let count = queue.waiting.len().min(TRANSACTION_COUNT_MAX);
+        let (mut transactions, mut callers, mut bytes) =
+            (Vec::with_capacity(count), Vec::with_capacity(count), 0);
         while let Some(next) = queue.waiting.front().map(Submission::message_bytes)
             && (callers.is_empty()
                 || (callers.len() < TRANSACTION_COUNT_MAX && bytes + next <= GATHERED_BYTES_MAX))

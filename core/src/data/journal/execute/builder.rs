@@ -170,7 +170,8 @@ impl StepBuilder {
         draft.flushing = Some(Flushing { room_bytes: work.room_bytes, ..self.flushing });
         draft.version = Version { actor, stamp, index: 0 };
         draft.response_index.request = self.answers.len();
-        let mut answers = Answers { time_ms: draft.now_ms(), verdicts: Vec::new(), full: Vec::new() };
+        let verdicts = Vec::with_capacity(request.transactions.len());
+        let mut answers = Answers { time_ms: draft.now_ms(), verdicts, full: Vec::new() };
         // The verdicts up to the last change are stored. If the others are lost, their transactions are asked
         // again.
         let (mut stored_count, mut unstored_bytes) = (0, 0);

@@ -124,7 +124,7 @@ impl Loader {
             });
             transaction.watched.iter().map(|(key, _)| (key, None)).chain(named)
         });
-        let (mut room, engine_key) = (LOADED_COUNT_MAX, &mut Vec::new());
+        let (mut room, engine_key) = (LOADED_COUNT_MAX, &mut Vec::with_capacity(64));
         for (key, call) in keys.take(LOADED_COUNT_MAX) {
             cx.store.set_engine_key_of(engine_key, id, key);
             let record = self.read(cx, engine_key, (loads, user));
