@@ -72,4 +72,5 @@ export const MESSAGE_KINDS = Object.freeze({
   314: "StillHere",
   315: "Piece",
   316: "PieceReceived",
+  318: "Bundle",
 });

@@ -79,6 +79,7 @@ const LOOKS: ReadonlyMap<string, Look> = new Map([
   ["Changed", look("ack", "flight.answer")],
   ["Pull", look("request", "flight.repair")],
   ["PullPage", look("answer", "flight.repair")],
+  ["Bundle", look("request", "flight.request")],
   ["Piece", look("request", "flight.request")],
   ["PieceReceived", look("ack", "flight.answer")],
   ["Scan", look("request", "flight.request")],
