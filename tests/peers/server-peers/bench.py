@@ -32,7 +32,7 @@ import stock
 import strong
 import users
 import zones
-from comparison import ROUND_COUNT
+from costs import ROUND_COUNT
 from results import Group, circumstances, measure_and_keep, table
 from setting import KVLOAD, KVORUM, ROOT, RUN, SCALE, peer_program
 

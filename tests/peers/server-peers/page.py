@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from html import escape
 
 import ring
-from comparison import KVORUM, KVROCKS, VALKEY, Cost, Table
+from costs import KVORUM, KVROCKS, VALKEY, Cost, Table
 
 PEERS = (VALKEY, KVROCKS)
 # The written part of the page has two halves, each of which can be rewritten alone. The second begins here.

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from clusters import Cluster, kvorum_ring, kvrocks_cluster, valkey_cluster
-from comparison import KVORUM, KVROCKS, VALKEY, Cost, Load, Table, compare
+from costs import KVORUM, KVROCKS, VALKEY, Cost, Load, Table, compare
 from figure import tell
 from setting import SCALE, scaled
 from sides import Side

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from functools import partial
 
-from comparison import KVORUM, KVROCKS, VALKEY, Cost, Load, Sides, Table, compare
+from costs import KVORUM, KVROCKS, VALKEY, Cost, Load, Sides, Table, compare
 from servers import Kvorum, Kvrocks, Valkey
 from setting import ROOT, scaled
 from sides import Side, kvorum_nodes, running
