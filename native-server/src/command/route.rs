@@ -1,6 +1,8 @@
 //! Checks that a client may send a command, and hands it to the module that plans it.
 
-use super::arguments::{CommandError, call_of, err, is, unknown_command, unknown_subcommand, wrong_arity};
+use super::arguments::{
+    CommandError, call_of, err, is, no_member, unknown_command, unknown_subcommand, wrong_arity,
+};
 use super::description::unsupported;
 use super::messages::names_in;
 use super::node::NodeFacts;
@@ -44,6 +46,10 @@ pub fn check(
     let spec = spec.ok_or_else(|| unknown(args, session))?;
     if session.is_restricted() {
         rights::check(spec, args, session, node)?;
+    }
+    // The users are in force before this thread has its first view, which tells the kinds of the databases.
+    if node.view().is_none() && !spec.description_for(args.get(1)).is_keyless() {
+        return Err(no_member());
     }
     check_form(spec, args, session).map(|()| spec)
 }

@@ -131,6 +131,18 @@ fn a_login_and_a_large_command_wait_for_the_node() {
 }
 
 #[test]
+fn a_thread_that_knows_the_users_before_the_view_does_not_guess_the_kind_of_a_database() {
+    let node = Node::loading();
+    node.shared.mailboxes[0].send(Mail::Start(None));
+    node.shared.settings.access.adopt(&[]).unwrap();
+    let mut client = node.connect("ECHO hi\r\n");
+    assert_eq!(lines(&mut client, 2), ["$2", "hi"]);
+    client.get_mut().write_all(b"LPUSH q a\r\nSELECT 1\r\nSUNIONSTORE a b\r\n").unwrap();
+    let refused = "-TRYAGAIN not done, try again: this node is not a member of a cluster yet";
+    assert_eq!(lines(&mut client, 3), [refused, "+OK", refused]);
+}
+
+#[test]
 fn nobody_is_forgotten_when_the_node_begins_to_serve() {
     let node = Node::loading();
     let mut clients: Vec<_> = (0..100).map(|_| node.connect("ECHO hi\r\n")).collect();
