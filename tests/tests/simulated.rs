@@ -113,8 +113,16 @@ impl Scene {
     }
 
     fn ask_on(&mut self, node: NodeIndex, connection: ConnectionNumber, words: &[&[u8]]) -> String {
+        self.send(node, connection, words);
+        self.next_answer()
+    }
+
+    fn send(&mut self, node: NodeIndex, connection: ConnectionNumber, words: &[&[u8]]) {
         let words = words.iter().copied().map(Bytes::copy_from_slice);
         self.world.submit_call(node, connection, words.collect()).expect("the script has room");
+    }
+
+    fn next_answer(&mut self) -> String {
         let deadline = self.world.now() + Micros::from_secs(600);
         loop {
             match self.world.take_ended_call() {
@@ -175,6 +183,32 @@ fn a_backup_without_an_owner_has_the_writes_whose_hints_were_lost() {
         violations.iter().find(|it| it.text.starts_with("in the backup") && it.text.contains("is lost"));
     assert_eq!(lost, None, "a backup lacks a write whose hint was lost");
     assert_eq!(violations, []);
+}
+
+/// An owner misses a delete, and then coordinates a second one. Only the first answers of the other owners say that the
+/// key was gone.
+#[test]
+fn a_delete_does_not_count_a_deleted_key_although_the_first_answers_are_lost() {
+    let count = |are_answers_lost: bool| {
+        let mut scene = Scene::in_mode(Options::calm(1, 3), "");
+        let [stale, first, second] = [0, 1, 2].map(NodeIndex);
+        assert_eq!(scene.ask(stale, &[b"set", b"key", b"v"]), "+OK\r\n");
+        scene.wait(100);
+        [first, second].into_iter().for_each(|node| scene.act(Action::Cut(node, stale)));
+        assert_eq!(scene.ask(first, &[b"del", b"key"]), ":1\r\n");
+        let connection = scene.world.connect();
+        if are_answers_lost {
+            scene.send(stale, connection, &[b"del", b"key"]);
+        }
+        scene.wait(50);
+        [first, second].into_iter().for_each(|node| scene.act(Action::Join(node, stale)));
+        if !are_answers_lost {
+            scene.send(stale, connection, &[b"del", b"key"]);
+        }
+        scene.next_answer()
+    };
+    assert_eq!(count(false), ":0\r\n");
+    assert_eq!(count(true), ":0\r\n", "a delete has counted a key that was gone");
 }
 
 /// Two owners miss many steps, one after the other, and then have no room for them. With room, the pops take under a second.
