@@ -7,7 +7,7 @@ mod codec;
 
 pub(super) use codec::{read_members, read_refused, refused, write_members};
 
-use super::journal::JournalPacket;
+use super::journal::{JournalPacket, Message as JournalMessage};
 use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId};
 use crate::version::{Expiry, Hlc, Stamp, VersionVector};
 use alloc::boxed::Box;
@@ -436,20 +436,16 @@ impl DataMessage {
     }
 
     /// Its weight, if it may be a part of a [`DataMessage::Bundle`]: it is small, and of a kind that requests of
-    /// clients cause.
+    /// clients cause. A chunk goes alone, because the times at which chunks arrive measure the link.
     #[inline]
     pub fn weight_in_bundle(&self) -> Option<usize> {
         use DataMessage::*;
-        let is_frequent = matches!(
-            self,
-            Write(_)
-                | WriteAnswer { .. }
-                | Read(_)
-                | ReadAnswer { .. }
-                | Forward(_)
-                | ForwardAnswer { .. }
-                | Journal(_)
-        );
+        let is_frequent = match self {
+            Write(_) | WriteAnswer { .. } | Read(_) | ReadAnswer { .. } => true,
+            Forward(_) | ForwardAnswer { .. } => true,
+            Journal(packet) => !matches!(packet.message, JournalMessage::Chunk { .. }),
+            _ => false,
+        };
         is_frequent.then(|| self.weight()).filter(|bytes| *bytes < LARGE_BYTES_MIN)
     }
 

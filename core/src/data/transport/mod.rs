@@ -24,6 +24,7 @@ mod window;
 pub use disk::DiskWait;
 pub use heartbeat::{Outstanding, heartbeat_pause};
 pub use peers::{Peers, Room, with_jitter};
+pub use window::UNPROVEN_BYTES;
 
 use super::io::Config;
 use super::pending::OpIds;

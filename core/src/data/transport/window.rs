@@ -13,7 +13,7 @@ use crate::data::timing::{FLIGHT_COUNTS_FOR, FLIGHT_TIME};
 /// The window at first, and after the peer was silent. Half a megabit passes it in time.
 const BYTES_MIN: usize = 2 << 10;
 /// What may go whole without a recent flight, if the window allows it.
-const UNPROVEN_BYTES: usize = 8 << 10;
+pub const UNPROVEN_BYTES: usize = 8 << 10;
 /// Most chunks of a flight. So many of the largest ones take a page of a copy.
 pub const CHUNK_COUNT_MAX: usize = 80;
 /// A message goes whole unless it would have more chunks than this.
