@@ -1,6 +1,6 @@
 # Kvorum. `make demo` runs it and `make test` tests it; both install what a bare machine lacks.
 #
-# You need rustup with a stable toolchain, Node 20 and Python 3. Everything is built with the everyday profile (`dev` in
+# You need rustup with Rust 1.100, Node 26 and Python 3. Everything is built with the everyday profile (`dev` in
 # Cargo.toml), except by the targets whose description says "optimized".
 
 CARGO ?= cargo
@@ -173,9 +173,9 @@ clippy: rust-tools
 	$(BUILD) '$(CARGO) clippy --workspace --all-targets --locked -- -D warnings'
 lint: lint-tools store-module npm-packages ## ruff, mypy, shellcheck, eslint and tsc on the files that are not exempt
 	$(STEP) tests/lint/run.sh
-# The modules show the same for WebAssembly.
+# The modules show the same for WebAssembly, and so for 32 bits.
 no-std: rust-tools ## The core compiles without std, for bare metal
-	$(BUILD) '$(CARGO) check --profile wasm-dev --locked -p kvorum-core --no-default-features --target thumbv7em-none-eabihf'
+	$(BUILD) '$(CARGO) check --profile wasm-dev --locked -p kvorum-core --no-default-features --target x86_64-unknown-none'
 
 # ---- Rust tests
 

@@ -9,12 +9,6 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const PURGE_EVERY: Duration = Duration::from_millis(250);
 
-// SAFETY: this is the signature in `mimalloc.h`. Any thread may call it at any time, and it touches only free memory.
-#[expect(unsafe_code, reason = "the crate has no safe function for it")]
-unsafe extern "C" {
-    safe fn mi_collect(force: bool);
-}
-
 fn main() -> ExitCode {
     set_up_allocator();
     kvorum_server::admin::set_page(kvorum_embed::page!());
@@ -38,7 +32,7 @@ fn start_purging() {
         std::hint::black_box(Box::new(0));
         loop {
             thread::sleep(PURGE_EVERY);
-            mi_collect(true);
+            mimalloc::collect(true);
         }
     });
 }

@@ -3,8 +3,6 @@
 //!
 //! Nothing here sleeps for a while and hopes: [`wait::until`] asks again until a deadline.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on is to say so")]
-
 pub mod cluster;
 pub mod node;
 mod ports;

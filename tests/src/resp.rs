@@ -49,7 +49,7 @@ impl Reply {
     }
     /// What a map says under a name.
     pub fn field(&self, name: &str) -> Option<&Reply> {
-        let pairs = self.items().chunks_exact(2);
+        let pairs = self.items().as_chunks::<2>().0.iter();
         pairs.into_iter().find(|pair| pair[0].text().as_deref() == Some(name)).map(|pair| &pair[1])
     }
     /// The number of an integer.

@@ -68,10 +68,15 @@ for what in "$@"; do
       ;;
     wasm-target | bare-metal-target)
       # Each where it is wanted: the demo needs nothing for bare metal.
-      case "$what" in wasm-target) target=wasm32-unknown-unknown ;; *) target=thumbv7em-none-eabihf ;; esac
+      case "$what" in wasm-target) target=wasm32-unknown-unknown ;; *) target=x86_64-unknown-none ;; esac
       rustup target list --installed | grep -qx "$target" || rustup target add "$target"
       ;;
-    node) has node || { echo "Node 20 is needed: see https://nodejs.org" >&2; exit 1; } ;;
+    node)
+      if ! has node || [ "$(node -p 'parseInt(process.versions.node)')" -lt 26 ]; then
+        echo "Node 26 or later is needed: see https://nodejs.org" >&2
+        exit 1
+      fi
+      ;;
     faketime) has faketime || apt faketime ;;
     valgrind) has valgrind || apt valgrind ;;
     curl) has curl || apt curl ;;

@@ -699,7 +699,7 @@ fn differing_clocks(now: Now, view: &ClusterView, by_ms: u64) -> impl Iterator<I
     clocks.iter().filter_map(move |(member, offset_ms)| {
         let ahead_ms = offset_ms - wall_offset_ms(now);
         let member = view.topology.member(*member).filter(|_| view.liveness_of(*member) != Liveness::Down)?;
-        Some((member, ahead_ms)).filter(|_| ahead_ms.unsigned_abs() > by_ms)
+        (ahead_ms.unsigned_abs() > by_ms).then_some((member, ahead_ms))
     })
 }
 

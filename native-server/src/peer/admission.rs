@@ -76,7 +76,7 @@ impl Gate {
             if (&request.name, request.store) != (&hello.name, hello.store) {
                 return Step::Drop;
             }
-            self.request = Some(request.clone()).filter(|_| hello.lineage == 0);
+            self.request = (hello.lineage == 0).then(|| request.clone());
         }
         if self.is_proved {
             return Step::Pass;

@@ -9,7 +9,6 @@
     deprecated,
     reason = "what is renamed keeps its old name as a deprecated alias, and this program keeps using it"
 )]
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on is to say so")]
 
 mod lsm;
 mod quorum;

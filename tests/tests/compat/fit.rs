@@ -51,7 +51,7 @@ impl Fit<'_> {
             (Tree::List(expected), Tree::List(found)) => self.list(expected, found),
             (Tree::Map(expected), Tree::Map(found)) => self.map(expected, found),
             (Tree::Map(expected), Tree::List(items)) if self.is_flat && items.len().is_multiple_of(2) => {
-                let pairs = items.chunks_exact(2);
+                let pairs = items.as_chunks::<2>().0.iter();
                 let fields = pairs.filter_map(|pair| Some((pair[0].text()?.to_owned(), pair[1].clone())));
                 self.map(expected, &fields.collect::<Vec<_>>())
             }

@@ -2,8 +2,6 @@
 //!
 //! Each file there is a conversation: what is sent, and what must still come back.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on is to say so")]
-
 mod conversation;
 mod stage;
 

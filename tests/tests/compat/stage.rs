@@ -333,7 +333,7 @@ impl Stage {
                 }
                 Message::Binary(bytes) => {
                     let mut words =
-                        bytes.chunks_exact(4).map(|w| u32::from_le_bytes([w[0], w[1], w[2], w[3]]));
+                        bytes.as_chunks::<4>().0.iter().map(|w| u32::from_le_bytes([w[0], w[1], w[2], w[3]]));
                     while let Some(head) = words.next() {
                         kinds.insert(i64::from(head & 0xffff));
                         let length = (head >> 16).checked_sub(2).ok_or("a record has no length")?;

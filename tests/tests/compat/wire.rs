@@ -109,7 +109,7 @@ impl Wire {
             ">" => Tree::List([vec![Tree::Text(PUSH.into())], self.items(count()?)?].concat()),
             "%" => {
                 let items = self.items(count()? * 2)?;
-                let pairs = items.chunks_exact(2);
+                let pairs = items.as_chunks::<2>().0.iter();
                 Tree::Map(pairs.map(|pair| (name_of(&pair[0]), pair[1].clone())).collect())
             }
             _ => return Err(wrong()),

@@ -3,8 +3,6 @@
 //!
 //! The data is in `tests/data`. `tests/src/folders.rs` says how it is kept, and `CONTRIBUTING.md` how it is made.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on is to say so")]
-
 mod folders;
 
 mod backups;

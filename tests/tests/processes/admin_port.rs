@@ -113,7 +113,7 @@ fn events_begin_with_a_snapshot_and_go_on_with_records() {
     assert!(!bytes.is_empty() && bytes.len() % 4 == 0, "{} bytes are no words", bytes.len());
     // Each record says its length in words in the upper half of its first one.
     let words: Vec<u32> =
-        bytes.chunks_exact(4).map(|w| u32::from_le_bytes([w[0], w[1], w[2], w[3]])).collect();
+        bytes.as_chunks::<4>().0.iter().map(|w| u32::from_le_bytes([w[0], w[1], w[2], w[3]])).collect();
     let mut at = 0;
     while at < words.len() {
         assert!(words[at] >> 16 > 0, "a record of no length at word {at}");

@@ -234,7 +234,8 @@ impl Heard {
         match self.socket.receive().unwrap() {
             Message::Text(text) => self.texts.push(serde_json::from_str(&text).unwrap()),
             Message::Binary(bytes) => {
-                let words = bytes.chunks_exact(4).map(|w| u32::from_le_bytes([w[0], w[1], w[2], w[3]]));
+                let words =
+                    bytes.as_chunks::<4>().0.iter().map(|w| u32::from_le_bytes([w[0], w[1], w[2], w[3]]));
                 self.words.extend(words);
             }
             Message::Other(_) => {}

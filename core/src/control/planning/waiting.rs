@@ -58,7 +58,7 @@ impl RoomRequest {
                 (Err(_), Wish::Resume(_)) => continue,
             };
             waiting[at].receivers.retain(|id| *id != self.member);
-            waiting[at].receivers.extend(Some(self.member).filter(|_| self.wish == Wish::Wait));
+            waiting[at].receivers.extend((self.wish == Wish::Wait).then_some(self.member));
             aim_without_receivers(topology, &waiting[at]);
         }
         waiting.retain(|it| !it.receivers.is_empty());

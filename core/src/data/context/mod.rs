@@ -127,7 +127,7 @@ impl Context {
     }
     /// Follows a view. Returns the one before it.
     pub fn set_view(&mut self, view: Arc<ClusterView>) -> Option<Arc<ClusterView>> {
-        self.now = self.wall_clock.compare(Some(&*view).filter(|_| !self.has_bug(Bug::RoundTrustsOneClock)));
+        self.now = self.wall_clock.compare((!self.has_bug(Bug::RoundTrustsOneClock)).then_some(&*view));
         if self.view.is_none() {
             self.store.start_actors(view.me, self.config.shard, self.config.entropy, self.config.sabotage);
             self.trace.set_node(u32::from(view.me.0));

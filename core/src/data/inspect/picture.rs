@@ -206,7 +206,7 @@ pub fn copies(
         if let Some(held) = found.as_ref().and_then(|bytes| Held::of_record(bytes).ok())
             && let Some(shape) = held.shape()
         {
-            collection = Some((held.kind, shape.length)).filter(|_| held.kind != Kind::Chunked);
+            collection = (held.kind != Kind::Chunked).then_some((held.kind, shape.length));
             let bytes = format!("({} of length {})", held.kind.name(), shape.length).into();
             return Ok(Some(cell_of(&Held { bytes, ..held })));
         }

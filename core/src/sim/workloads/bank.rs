@@ -62,7 +62,7 @@ enum Asked {
 
 /// The ledger, or an account.
 fn key(bank: usize, account: Option<usize>) -> Bytes {
-    format!("{{b{bank}}}{}", account.map_or(9, |account| account)).into()
+    format!("{{b{bank}}}{}", account.unwrap_or(9)).into()
 }
 
 /// The commands of a transfer. The first answers with the length of the ledger.
@@ -270,7 +270,7 @@ impl Banks {
 
     /// What an owner's disk holds at the end is one more read.
     fn judge_banks(&mut self, cx: &mut Context<'_>, audit: &Audit, view: &ClusterView) {
-        for bank in 0..BANK_COUNT {
+        for (bank, ledger) in self.ledgers.iter_mut().enumerate() {
             let partition = view.partition_of(KeyspaceId(0), &key(bank, None));
             if !view.owns(partition) {
                 continue;
@@ -283,7 +283,6 @@ impl Banks {
             let balances: Vec<i64> = (0..ACCOUNT_COUNT)
                 .map(|account| balance_of(&value(Some(account)).unwrap_or_default()))
                 .collect();
-            let ledger = &mut self.ledgers[bank];
             let judged =
                 ledger.on_read(&value(None).unwrap_or_default(), Some(&balances), ledger.known_length());
             report_bank(cx, bank, judged);

@@ -130,7 +130,7 @@ impl World {
     /// A node has heard that it is no member any more: its process ends.
     pub(super) fn end_of_membership(&mut self, node: NodeIndex, reason: String) {
         let host = &mut self.cluster.hosts[usize::from(node.0)];
-        host.refusal = Some(reason).filter(|_| self.checkers.folders.is_some() && host.leaving.is_none());
+        host.refusal = (self.checkers.folders.is_some() && host.leaving.is_none()).then_some(reason);
         if host.leaving.is_some() || host.refusal.is_some() {
             self.cluster.trouble(node);
             self.crash(node, false);

@@ -134,7 +134,6 @@ where
 }
 
 /// Returns the plan, and with it the request, or why that is refused.
-#[expect(clippy::result_large_err, reason = "the error is the answer")]
 fn judge<Q>(admin: &Admin, query: Q) -> Result<(Result<Input, Response>, Planned), Response>
 where
     Asked: TryFrom<Q, Error = &'static str>,

@@ -108,7 +108,6 @@ async fn holds(admin: &Admin, request: &KeyspaceRequest, patience: Duration) -> 
     confirm(admin, patience, |view| request.is_done(&view.topology, &view.extension)).await
 }
 
-#[expect(clippy::result_large_err, reason = "the error is the answer")]
 fn judge(admin: &Admin, query: KeyspaceQuery) -> Result<(Epoch, KeyspaceRequest, Planned), Response> {
     let view = admin.shared.view().ok_or_else(no_member)?;
     let (request, is_there) = query.request(&view);

@@ -7,7 +7,7 @@ use super::text::Text;
 use std::sync::Arc;
 
 /// What may stand between fields, the likeliest first.
-const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const DELIMITERS: [u8; 4] = *b",;\t|";
 /// Records that are looked through for the names of columns, to say where they are.
 const LOOKED_THROUGH: usize = 20;
 

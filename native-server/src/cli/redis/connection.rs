@@ -48,7 +48,12 @@ impl Reply {
     }
     /// The value behind a name, in an array of pairs.
     pub fn field(&self, name: &str) -> Option<&Reply> {
-        self.items().chunks_exact(2).find(|pair| pair[0].text() == name.as_bytes()).map(|pair| &pair[1])
+        self.items()
+            .as_chunks::<2>()
+            .0
+            .iter()
+            .find(|pair| pair[0].text() == name.as_bytes())
+            .map(|pair| &pair[1])
     }
     /// Why a key cannot be read, if this is not the reply that was expected. It is the same for all keys with that cause.
     pub fn refusal(&self) -> String {

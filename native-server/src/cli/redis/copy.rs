@@ -82,7 +82,7 @@ impl Copy<'_> {
         }
         let (replies, now_ms) = (server.connection.replies()?, self.target.now_ms());
         let (mut strings, mut others, mut seen) = (Vec::new(), Vec::new(), Seen::default());
-        for (key, replies) in keys.into_iter().zip(replies.chunks_exact(2)) {
+        for (key, replies) in keys.into_iter().zip(replies.as_chunks::<2>().0) {
             if matches!(replies[0], Reply::Integer(length) if length >= LARGE_BYTES as i64) {
                 seen.large.push(key.clone());
             }
@@ -196,7 +196,7 @@ impl Copy<'_> {
         }
         let mut collections = Vec::new();
         for (Found { key, expires_at_ms }, replies) in
-            keys.into_iter().zip(server.connection.replies()?.chunks_exact(2))
+            keys.into_iter().zip(server.connection.replies()?.as_chunks::<2>().0)
         {
             let bytes = if let Reply::Integer(bytes) = replies[1] { bytes as usize } else { PAGE_BYTES };
             match (&replies[0], kind_named(&replies[0])) {

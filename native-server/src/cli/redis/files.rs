@@ -108,7 +108,8 @@ fn parts_in(manifest: &[u8]) -> Option<Vec<OsString>> {
     let mut names = Vec::new();
     for mut line in manifest.split(|byte| *byte == b'\n').filter(|line| !matches!(line, [] | [b'#', ..])) {
         let words: Vec<Vec<u8>> = std::iter::from_fn(|| take_word(&mut line)).collect();
-        let field = |name: &[u8]| words.chunks_exact(2).find(|pair| pair[0] == name).map(|pair| &pair[1]);
+        let field =
+            |name: &[u8]| words.as_chunks::<2>().0.iter().find(|pair| pair[0] == name).map(|pair| &pair[1]);
         let name = field(b"file").filter(|name| !name.contains(&b'/'))?;
         // The type `h` is for parts that a rewrite has replaced.
         names.extend((field(b"type")? != b"h").then(|| OsString::from_vec(name.clone())));

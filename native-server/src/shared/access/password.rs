@@ -197,7 +197,7 @@ pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
     } else if looks_like_utf16(&bytes) {
         return Err(failed(&"it looks like UTF-16 without a byte-order mark: save it as UTF-8").into());
     }
-    for end in [b'\n', b'\r'] {
+    for end in *b"\n\r" {
         bytes.pop_if(|last| *last == end);
     }
     if bytes.is_empty() || bytes.contains(&b'\n') {

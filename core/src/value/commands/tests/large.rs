@@ -140,12 +140,12 @@ fn a_chunked_string_reads_as_the_same_bytes_in_one_record() {
         let (line, offset, part) = match (random.below(12), random.between(1, 3_000) as usize) {
             (0, count) => {
                 bytes.clear();
-                (format!("set k x*{}", 4 * count), 0, [b'x'].repeat(4 * count))
+                (format!("set k x*{}", 4 * count), 0, b"x".repeat(4 * count))
             }
             (1, count) if bytes.len() < 60_000 => {
-                (format!("append k x*{count}"), bytes.len(), [b'x'].repeat(count))
+                (format!("append k x*{count}"), bytes.len(), b"x".repeat(count))
             }
-            (..5, count) => (format!("setrange k {offset} x*{count}"), offset, [b'x'].repeat(count)),
+            (..5, count) => (format!("setrange k {offset} x*{count}"), offset, b"x".repeat(count)),
             (_, number) => (
                 format!("bitfield k set u16 {} {number}", 8 * offset),
                 offset,
