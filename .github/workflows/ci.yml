@@ -27,7 +27,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
           cache: npm
           cache-dependency-path: "**/package-lock.json"
       # The tests get Helm and actionlint with it.

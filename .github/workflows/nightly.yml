@@ -24,7 +24,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
           cache: npm
           cache-dependency-path: "**/package-lock.json"
       # For Helm, Kubernetes' API server, actionlint and Redis 7.4.

@@ -25,7 +25,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - run: make dist
       - name: Check that the tag names this version
         run: test "$(target/packages/kvorum --version)" = "kvorum ${GITHUB_REF_NAME#v}"
@@ -84,13 +84,13 @@ jobs:
     runs-on: ubuntu-latest
     permissions:
       contents: read
-      # For npm's trusted publishing, which needs Node 24 and no token.
+      # For npm's trusted publishing, which needs no token.
       id-token: write
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
           registry-url: https://registry.npmjs.org
       - run: make publish
         env:
@@ -118,7 +118,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - id: site
         uses: actions/configure-pages@v5
       - run: make web

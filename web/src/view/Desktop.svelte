@@ -46,9 +46,9 @@
   {#if scene.selectedNode === null}<NoNode />{:else}{#await import("./node/NodeColumn.svelte") then { default: NodeColumn }}<NodeColumn />{:catch}<PartMissing />{/await}{/if}
 {/snippet}
 
-<div class="app" class:narrow={isTabbed} class:medium={!ui.isWide} class:lost={isLost} class:lecture={isLecture} class:alone={scene.selectedNode === null && !isConsole} class:with-console={isConsole} class:twofold={isTwofold}>
+<div class={["app", { narrow: isTabbed, medium: !ui.isWide, lost: isLost, lecture: isLecture, alone: scene.selectedNode === null && !isConsole, "with-console": isConsole, twofold: isTwofold }]}>
   <Header />
-  <main class="main" class:request={isRequest}>
+  <main class={["main", { request: isRequest }]}>
     {#if isRequest}
       {#await import("./request/RequestView.svelte") then { default: RequestView }}<RequestView />{:catch}<PartMissing />{/await}
     {:else if isTwofold}

@@ -13,21 +13,21 @@
   <a class="brand" href={t("nav.essayFile")} title={t("nav.essay")}><Logo /><b lang="en">{t("app.name")}</b></a>
   <nav class="tabs" aria-label={t("nav.views")}>
     {#if live}<a href="//{live.address}/overview.html">{t("nav.overview")}</a><a href="//{live.address}/overview.html#keys">{t("nav.keys")}</a><a href="//{live.address}/overview.html#console">{t("nav.console")}</a>{/if}
-    <button type="button" class:on={scene.view === "cluster"} aria-current={scene.view === "cluster" ? "page" : undefined} onclick={() => actions.setView("cluster")}>{t("nav.cluster")}</button>
-    <button type="button" class:on={scene.view === "request"} aria-current={scene.view === "request" ? "page" : undefined} aria-keyshortcuts="R" onclick={() => actions.setView("request")}>{t("nav.request")}</button>
-    {#if scene.mode === "simulated"}<button type="button" class:on={ui.tab === "console"} aria-pressed={ui.tab === "console"} aria-keyshortcuts="K" onclick={() => ui.toggleConsole()}>{t("nav.console")}</button>{/if}
-    <button type="button" class:on={scene.lesson !== null} aria-pressed={scene.lesson !== null} data-lessons onclick={() => actions.lesson(scene.lesson === null ? { kind: "open", name: null } : { kind: "close" })}>{t("nav.lessons")}</button>
-    {#if scene.mode === "simulated"}<button type="button" class:on={scene.twin !== null} aria-pressed={scene.twin !== null} data-compare onclick={() => actions.compare(scene.twin === null)}>{t("nav.compare")}</button>{/if}
+    <button type="button" class={{ on: scene.view === "cluster" }} aria-current={scene.view === "cluster" ? "page" : undefined} onclick={() => actions.setView("cluster")}>{t("nav.cluster")}</button>
+    <button type="button" class={{ on: scene.view === "request" }} aria-current={scene.view === "request" ? "page" : undefined} aria-keyshortcuts="R" onclick={() => actions.setView("request")}>{t("nav.request")}</button>
+    {#if scene.mode === "simulated"}<button type="button" class={{ on: ui.tab === "console" }} aria-pressed={ui.tab === "console"} aria-keyshortcuts="K" onclick={() => ui.toggleConsole()}>{t("nav.console")}</button>{/if}
+    <button type="button" class={{ on: scene.lesson !== null }} aria-pressed={scene.lesson !== null} data-lessons onclick={() => actions.lesson(scene.lesson === null ? { kind: "open", name: null } : { kind: "close" })}>{t("nav.lessons")}</button>
+    {#if scene.mode === "simulated"}<button type="button" class={{ on: scene.twin !== null }} aria-pressed={scene.twin !== null} data-compare onclick={() => actions.compare(scene.twin === null)}>{t("nav.compare")}</button>{/if}
   </nav>
   <span class="grow"></span>
   <div class="pair" role="group" aria-label={t("nav.mode")}>
-    <button type="button" class:on={scene.mode === "simulated"} aria-pressed={scene.mode === "simulated"} onclick={() => actions.setMode("simulated")}>{t("nav.simulated")}</button>
-    <button type="button" class:on={scene.mode === "live"} aria-pressed={scene.mode === "live"} onclick={() => actions.setMode("live")}>{t("nav.live")}</button>
+    <button type="button" class={{ on: scene.mode === "simulated" }} aria-pressed={scene.mode === "simulated"} onclick={() => actions.setMode("simulated")}>{t("nav.simulated")}</button>
+    <button type="button" class={{ on: scene.mode === "live" }} aria-pressed={scene.mode === "live"} onclick={() => actions.setMode("live")}>{t("nav.live")}</button>
   </div>
   <span class="sep"></span>
   <div class="pair" role="group" aria-label={t("nav.language")}>
     {#each languages as language (language)}
-      <button type="button" lang={language} class:on={shown.language === language} aria-pressed={shown.language === language} onclick={() => ui.setLanguage(language)}>{names[language]}</button>
+      <button type="button" lang={language} class={{ on: shown.language === language }} aria-pressed={shown.language === language} onclick={() => ui.setLanguage(language)}>{names[language]}</button>
     {/each}
   </div>
   <span class="sep"></span>

@@ -70,7 +70,7 @@
     {:else if hint?.kind === "names"}
       <p class="names">{#each hint.names as name (name)}<button type="button" class="mono" lang="en" onclick={() => complete(name)}>{name}</button>{/each}</p>
     {:else if hint}
-      <p class="mono" lang="en">{hint.name}{#each hint.parts as part, index (index)}<span class:b={index === hint.current} class:c-ink={index === hint.current}>{` ${part}`}</span>{/each}</p>
+      <p class="mono" lang="en">{hint.name}{#each hint.parts as part, index (index)}<span class={{ b: index === hint.current, "c-ink": index === hint.current }}>{` ${part}`}</span>{/each}</p>
     {/if}
   </div>
   <button type="button" class="arrow" aria-label={t("console.older")} title={t("console.older")} onclick={() => model.recall("older")}>↑</button>

@@ -59,7 +59,7 @@
         {#each examples as example (example)}<button type="button" class="ul mono" lang="en" onclick={() => act(() => (model.input = example))}>{example}</button>{/each}
       </p>
       {#each model.entries as entry (entry)}
-        {@const { command, state, note } = entry}
+        {const { command, state, note } = $derived(entry)}
         <div class="entry" data-entry={state}>
           {#if command}
             <pre class="mono" translate="no"><span class="m">{promptOf(command.prompt, nameOf)}</span> <b class="b">{command.line.slice(0, SHOWN_LENGTH_MAX)}{command.line.length > SHOWN_LENGTH_MAX ? "…" : ""}</b></pre>
@@ -68,7 +68,7 @@
           {#if state === "running"}
             <p class="t12 c-flight" aria-hidden="true">{t("console.running")}</p>
           {:else if state !== "done" || note !== null}
-            <p class="t12" class:c-hint={state === "unknown" || command === null}>
+            <p class={["t12", { "c-hint": state === "unknown" || command === null }]}>
               {#if state !== "done"}<b class="b">{t(`console.${state}`)}</b>{/if}
               {#if note !== null}{t(`console.${note}`)}{/if}
               {#if state === "unknown"}{t("console.check")}{/if}

@@ -10,7 +10,7 @@
 </script>
 
 <div>
-  <h1 class:hidden-text={!hasTitle}>{t("nav.console")}</h1>
+  <h1 class={{ "hidden-text": !hasTitle }}>{t("nav.console")}</h1>
   {@render children?.()}
   {#await parts then [{ default: SimulatedConsole }, model]}<SimulatedConsole {model} />{:catch}<PartMissing />{/await}
 </div>

@@ -57,7 +57,7 @@
     <path d="M5 17H{WIDTH - 5}" stroke="var(--rule)" />
     {#each fine as at, index (index)}<path d="M{at} 14.5V17" stroke="var(--rule)" />{/each}
     {#each marks as mark (mark)}
-      {@const at = speedX(mark, WIDTH)}
+      {const at = $derived(speedX(mark, WIDTH))}
       <path d="M{at} 12V17" stroke="var(--muted)" />
       <text class="mid-a {mark === scene.speed ? 'b' : 'c-quiet'}" font-size="11" x={at} y="31">{mark}×</text>
     {/each}

@@ -7,4 +7,4 @@
   const { scene } = useView();
 </script>
 
-{#if scene.mode === "live" && scene.live}{@const live = scene.live}{#await import("./LiveLanes.svelte") then { default: LiveLanes }}<LiveLanes {live} />{:catch}<PartMissing />{/await}{:else}<Lanes />{/if}
+{#if scene.mode === "live" && scene.live}{const live = $derived(scene.live)}{#await import("./LiveLanes.svelte") then { default: LiveLanes }}<LiveLanes {live} />{:catch}<PartMissing />{/await}{:else}<Lanes />{/if}

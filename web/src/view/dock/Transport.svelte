@@ -30,7 +30,7 @@
 </script>
 
 <div class="transport">
-  <div class="column" class:plain={isPlain(scene)}>
+  <div class={["column", { plain: isPlain(scene) }]}>
     <PlayButton />
     {#if live}
       <span class="b">{t(scene.isPlaying ? "time.following" : "time.heldStill")}</span>
@@ -42,7 +42,7 @@
   </div>
   <span class="t20 b clock">{live ? wallClock(live.wallMs) : clock(scene.nowUs)}</span>
   {#if live}
-    {@const rate = Math.round(live.eventsPerSecond)}
+    {const rate = $derived(Math.round(live.eventsPerSecond))}
     <span class="m">{live.sampledOneIn > 1 ? t("time.liveSample", { rate, sample: number(live.sampledOneIn) }) : t("time.liveRate", { rate })}</span>
     <span class="grow"></span>
     <span class="m">{t("time.delay")} <span class="c-ink">{t("time.clock", { seconds: decimal(live.lastEventMs / 1000, 1) })}</span></span>
@@ -50,7 +50,7 @@
     <span class="grow"></span>
     <button type="button" class="ul" onclick={() => ui.toggleControls()}>{t("nav.all")}</button>
   {:else}
-    <button type="button" class="slow" class:m={!scene.isSlowMotion} aria-pressed={scene.isSlowMotion} title={t("time.slowMotionTitle")} onclick={() => actions.setSlowMotion(!scene.isSlowMotion)}><Icon name={scene.isSlowMotion ? "check" : "dash"} role={scene.isSlowMotion ? "ink" : "quiet"} size={14} />{t("time.slowMotion")}</button>
+    <button type="button" class={["slow", { m: !scene.isSlowMotion }]} aria-pressed={scene.isSlowMotion} title={t("time.slowMotionTitle")} onclick={() => actions.setSlowMotion(!scene.isSlowMotion)}><Icon name={scene.isSlowMotion ? "check" : "dash"} role={scene.isSlowMotion ? "ink" : "quiet"} size={14} />{t("time.slowMotion")}</button>
     <span class="m" data-pace={scene.running?.goal ?? ""}>{pace(scene)}</span>
     <EndButton />
     <span class="grow"></span>

@@ -28,7 +28,7 @@
 
 <svg aria-hidden="true">
   {#each links as { from, to, path }, index (index)}
-    <g class:focused={hasFocus && index === current} role="presentation" data-link="{from} {to}" onclick={() => onPoke(cutOrHeal(scene, from, [to]))}>
+    <g class={{ focused: hasFocus && index === current }} role="presentation" data-link="{from} {to}" onclick={() => onPoke(cutOrHeal(scene, from, [to]))}>
       <path d={path} stroke-width={reach} />
       <path class="mark" d={path} stroke-width="3" />
     </g>
@@ -36,7 +36,7 @@
 </svg>
 <div role="toolbar" aria-label={t("poke.links")}>
   {#each links as { from, to }, index (index)}
-    {@const poke = cutOrHeal(scene, from, [to])}
+    {const poke = $derived(cutOrHeal(scene, from, [to]))}
     <button
       bind:this={buttons[index]}
       type="button"

@@ -27,7 +27,7 @@
   {#if keyAt !== null}<div class="key b" style:left="{keyAt.x}px" style:top="{keyAt.y}px">{key?.key}</div>{/if}
   <ul>
     {#each placed as { node, name, role, body, tone, left, right, top, bottom, align, isUpper } (node)}
-      <li class={align} class:upper={isUpper} data-note={node} style:left="{left}px" style:width="{right - left}px" style:top="{isUpper ? bottom : top}px" style:text-align={align}>
+      <li class={[align, { upper: isUpper }]} data-note={node} style:left="{left}px" style:width="{right - left}px" style:top="{isUpper ? bottom : top}px" style:text-align={align}>
         <div><span class="hidden-text">{name}</span> <span class="m">{role}</span></div>
         <div class="b c-{tone === 'plain' || tone === 'empty' ? 'muted' : tone}">{body}</div>
       </li>

@@ -25,8 +25,8 @@
         <td>put <b class="b">{key}</b></td>
         <td>
           {#each owners as node (node)}
-            {@const hasCopy = copies.some((copy) => copy.node === node)}
-            {@const isDead = dead.includes(node)}
+            {const hasCopy = $derived(copies.some((copy) => copy.node === node))}
+            {const isDead = $derived(dead.includes(node))}
             <span class="disc {hasCopy ? 'copy' : isDead ? 'dead' : 'missed'}">{nameIn(scene, node)}</span>
             {#if !hasCopy}<span class="hidden-text">{t(isDead ? "first.dead" : "first.missed")}</span>{/if}
           {/each}

@@ -31,13 +31,13 @@
 {/snippet}
 
 {#if key}
-  <div class="head" class:roomy={isRoomy}>
+  <div class={["head", { roomy: isRoomy }]}>
     <h1 class="two-lines" title={key.key}>{key.key}</h1>
     <div class="m t12">{isRoomy ? t("key.slot", { slot: key.slot }) : t("key.facts", { slot: key.slot, partition: key.partition, database: scene.selectedDatabase })}</div>
   </div>
   {#if nobody}{@render nobodyAnswers()}{/if}
   <section>
-    <h2 class:hidden-text={isRoomy}>{t("key.walk", { partition: key.partition })}</h2>
+    <h2 class={{ "hidden-text": isRoomy }}>{t("key.walk", { partition: key.partition })}</h2>
     <WalkList {key} {isRoomy} />
   </section>
   <!-- On a phone the stage has the tally, so what is kept comes first. -->
@@ -47,7 +47,7 @@
   {:else if value}
     <section>
       <h2>{t("siblings.newest")}<span class="end">{actorName(scene, value.dot)}</span></h2>
-      <p class="rows value" class:deleted={value.value === null}>{#if value.value === null}<Icon name="tombstone" role="ink" />{t("siblings.tombstone")}{:else}{value.value}{/if}</p>
+      <p class={["rows value", { deleted: value.value === null }]}>{#if value.value === null}<Icon name="tombstone" role="ink" />{t("siblings.tombstone")}{:else}{value.value}{/if}</p>
     </section>
   {/if}
   {#if isRoomy && request}<Tally {request} />{/if}

@@ -38,7 +38,7 @@
   <div class="rows fork">
     <svg width="20" height={rowHeight * (2 + key.siblings.length) + 8} aria-hidden="true">
       {#each key.siblings as sibling, index (sibling.dot)}
-        {@const y = 10 + rowHeight * (2 + index) + 6}
+        {const y = $derived(10 + rowHeight * (2 + index) + 6)}
         <path d="M6 {rowHeight + 19}V{y - 5}Q6 {y} 11 {y}" fill="none" stroke="var(--conflict)" stroke-width="1.8" />
         <circle cx="12" cy={y} r="3.6" fill="var(--conflict)" />
       {/each}

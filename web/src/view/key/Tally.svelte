@@ -66,7 +66,7 @@
         aria-label={t("tally.votes", { votes: list(namesIn(scene, request.votes.map((vote) => vote.node))) || t("tally.nobody"), open: list(namesIn(scene, open)) || t("tally.nobody") })}
       >
         {#each request.votes as vote, place (vote.node)}
-          <g class="vote" class:still={scene.speed > FLASH_SPEED_MAX}>
+          <g class={["vote", { still: scene.speed > FLASH_SPEED_MAX }]}>
             {#if vote.hinted}
               <path d="M{x(place)} 2.5l9.5 9.5-9.5 9.5-9.5-9.5Z" fill="var(--hint-fill)" stroke="var(--hint)" stroke-width="1.2" />
             {:else}
@@ -77,8 +77,8 @@
         {/each}
         <path d="M{barX} 2V22" stroke={isMet ? "var(--ink)" : "var(--muted)"} stroke-width="1.4" stroke-dasharray={isMet ? undefined : "3 2.5"} data-met={isMet} />
         {#each [...late, ...open] as node, index (node)}
-          {@const at = x(request.votes.length + index)}
-          {@const isLate = index < late.length}
+          {const at = $derived(x(request.votes.length + index))}
+          {const isLate = $derived(index < late.length)}
           <circle cx={at} cy="12" r="8" fill="none" stroke={isLate ? "var(--owner)" : "var(--flight)"} stroke-width="1.6" stroke-dasharray={isLate ? undefined : "3 2.2"} />
           <text class="mid-a w7 {isLate ? 'c-owner' : 'c-flight'}" font-size={sizeOf(nameIn(scene, node))} x={at} y="16">{nameIn(scene, node)}</text>
         {/each}

@@ -33,7 +33,7 @@
 </script>
 
 {#snippet list(shown: typeof rows)}
-<ol class="rows" class:roomy={isRoomy} class:named={scene.mode === "live"}>
+<ol class={["rows", { roomy: isRoomy, named: scene.mode === "live" }]}>
   {#each shown as { step, role, status } (step.node)}
     <li class="row">
       <span class="w7 c-{STOP_LOOKS[role]}">{#if step.role === "fallback"}<Icon name={role === "hint" ? "hint" : "fallback"} role={STOP_LOOKS[role]} size={12} />{:else}{step.place ?? ""}{/if}</span>

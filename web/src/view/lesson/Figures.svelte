@@ -42,7 +42,7 @@
     {#if part.kind === "nodes"}
       <Cluster name="nodes" notes={hasPart(lesson, "queue") ? ownerNotes(scene, picture) : keyNotes(scene, picture)} />
     {:else if part.kind === "probes"}
-      {@const watched = watchedNode(scene)}
+      {const watched = $derived(watchedNode(scene))}
       <Cluster name="probes" notes={probeNotes(scene, picture, watched)} detail={{ showsSuspicion: (node) => node === watched, showsFlight: ({ label, request }) => label === "flight.probe" || request !== null }} />
     {:else if part.kind === "requests" && run !== null}
       <Requests {requests} />
@@ -77,7 +77,7 @@
     {:else if part.kind === "circle"}
       <Cluster name="circle" dial="circle" notes={keyNotes(scene, picture)} />
     {:else if part.kind === "arcs"}
-      {@const isDense = picture.nodes.some(({ tokens = [] }) => tokens.length > 1)}
+      {const isDense = $derived(picture.nodes.some(({ tokens = [] }) => tokens.length > 1))}
       <Cluster name="arcs" dial={isDense ? "table" : "circle"} notes={picture.nodes.map(() => ({ role: "", body: "", tone: "plain" }))} detail={{ hasKey: false }} />
       <div style:visibility={run === null && !isPoked ? "hidden" : undefined}><Shares title={w(isDense ? "denseShare" : "ringShare")} amounts={sharesOf(picture)} unit="%" /></div>
     {:else if part.kind === "gossip"}

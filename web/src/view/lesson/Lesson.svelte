@@ -42,7 +42,7 @@
   {#if text.isMissing}
     <p class="c-down" role="alert">{t("error.part")}</p>
   {:else if lesson !== null && step !== undefined}
-    <section class="lesson" class:figure={isFigure} class:bare={isBare} class:held={heldHeight !== undefined} aria-label={text.titleOf(lesson.name)} data-lesson={lesson.name} data-step={lesson.step} data-phase={lesson.phase} data-truth={lesson.result?.truth}>
+    <section class={["lesson", { figure: isFigure, bare: isBare, held: heldHeight !== undefined }]} aria-label={text.titleOf(lesson.name)} data-lesson={lesson.name} data-step={lesson.step} data-phase={lesson.phase} data-truth={lesson.result?.truth}>
       <div class="title">
         {#if !isFigure}<h1>{text.titleOf(lesson.name)}</h1>{/if}
         {#if lesson.steps > 1 && !isBare}<span class="m">{w("step", { step: lesson.step + 1, steps: lesson.steps })}</span>{/if}

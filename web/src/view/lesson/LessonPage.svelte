@@ -18,7 +18,7 @@
   }
 </script>
 
-<div class="page" class:lecture={ui.isLecture}>
+<div class={["page", { lecture: ui.isLecture }]}>
   <header>
     <a class="brand" href={t("nav.essayFile")} aria-label="{t("app.name")} {t("nav.essay")}"><Logo /><b lang="en">{t("app.name")}</b> <span class="wide essay">{t("nav.essay")}</span></a>
     {#if scene.lesson !== null && text.words !== null}

@@ -37,7 +37,7 @@
       {#if violation !== undefined}<p class="b c-down">{brokenPromise(violation.checker)}</p>{/if}
     </div>
   {:else if !isBare}
-    <p class:m={closing !== ""} class:optional={!isAsking && !isFigure}>{step.say}</p>
+    <p class={{ m: closing !== "", optional: !isAsking && !isFigure }}>{step.say}</p>
     {#if step.ask !== undefined && isAsking && !isFigure}
       <Question {lesson} ask={step.ask} choices={step.choices ?? []} />
     {:else if step.ask !== undefined}

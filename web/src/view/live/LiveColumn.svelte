@@ -127,7 +127,7 @@
   {/if}
 {/snippet}
 
-<h1 class:hidden-text={isRoomy && scene.picture !== null}>{t("live.cluster")}</h1>
+<h1 class={{ "hidden-text": isRoomy && scene.picture !== null }}>{t("live.cluster")}</h1>
 {#if !isRoomy}{@render facts()}{/if}
 {#if live === null || live.status === "refused" || (live.status !== "attached" && scene.picture === null)}
   <form class="find" onsubmit={attach}>

@@ -22,10 +22,10 @@
   }
 </script>
 
-<ul class="rows" class:roomy={isRoomy}>
+<ul class={["rows", { roomy: isRoomy }]}>
   {#each nodes as node, index (node.name)}
-    {@const bad = isDown(node.state) || node.state === "suspect" || reportOf(node)?.answers === false || reportOf(node)?.refusing != null}
-    {@const rate = scene.live?.rates[index] ?? null}
+    {const bad = $derived(isDown(node.state) || node.state === "suspect" || reportOf(node)?.answers === false || reportOf(node)?.refusing != null)}
+    {const rate = $derived(scene.live?.rates[index] ?? null)}
     <li class="row">
       <Icon name={isDown(node.state) ? "down" : bad ? "unknown" : "check"} role={bad ? "down" : "ink"} size={14} />
       <button type="button" class="b" aria-pressed={scene.selectedNode === index} onclick={() => chooseNode(view, index)}>{nameIn(scene, index)}</button>

@@ -35,7 +35,7 @@
         {#each ["empty", "same", "differs"] as layer (layer)}
           {#each states as state, index (index)}
             {#if state === layer}
-              {@const grow = state === "differs" ? 3 : 0}
+              {const grow = $derived(state === "differs" ? 3 : 0)}
               <g class={state} data-level={name}>
                 <path d="M{parentX} {parentY + CELL}V{y - 13}H{xOf(index)}V{y}" />
                 <rect x={xOf(index) - pitch / 2 + 1.5} y={y - grow} width={Math.max(1, pitch - 3)} height={CELL + 2 * grow} />

@@ -27,7 +27,7 @@
   {#if near.length > 0}
     <ul class="t12 m near">
       {#each near as { key, isKey } (key)}
-        <li class:key={isKey}>{key}</li>
+        <li class={{ key: isKey }}>{key}</li>
       {/each}
       <li aria-hidden="true">…</li>
     </ul>

@@ -27,7 +27,7 @@
       <div class="line" role="group" aria-label={t("more.link")}>
         <span class="m" aria-hidden="true">{t("more.link")}</span>
         {#each others as other (other)}
-          {@const isOff = isCut(node, other)}
+          {const isOff = $derived(isCut(node, other))}
           <button type="button" class="link" aria-pressed={isOff} onclick={() => actions.fault({ kind: isOff ? "heal" : "cut", one: [node], other: [other] })}>{nameIn(scene, other)}</button>
         {/each}
       </div>

@@ -39,7 +39,7 @@
     {#if inside && inside.shards.length > 1}
       <div class="shards t12" role="group" aria-label={t("inside.shards")}>
         {#each inside.shards, index (index)}
-          <button type="button" aria-pressed={chosen === index} class:on={chosen === index} onclick={() => (chosen = index)}>{t("inside.shard", { shard: number(index + 1) })}</button>
+          <button type="button" aria-pressed={chosen === index} class={{ on: chosen === index }} onclick={() => (chosen = index)}>{t("inside.shard", { shard: number(index + 1) })}</button>
         {/each}
       </div>
     {/if}

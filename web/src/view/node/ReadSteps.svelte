@@ -41,7 +41,7 @@
   <h2><span title={keyName}>{t("inside.read", { key: keyName })}</span></h2>
   <ol class="rows">
     {#each steps as step, index (index)}
-      {@const { glyph, role } = mark(step)}
+      {const { glyph, role } = $derived(mark(step))}
       <li class="row">
         <span class="b">{index + 1}</span>
         <Icon name={glyph} {role} />

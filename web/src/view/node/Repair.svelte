@@ -25,7 +25,7 @@
       <rect x={cell.x} y="3" width={cell.width} height="10" fill={cell.differs ? "none" : "var(--band)"} stroke={cell.differs ? "var(--conflict)" : "var(--hair)"} stroke-width={cell.differs ? 1.8 : 1} />
       {#if cell.moving}<rect x={cell.x} y="3" width={cell.width / 2} height="10" fill="var(--muted)" />{/if}
       {#if cell.differs && cell.width > 9}
-        {@const middle = cell.x + cell.width / 2}
+        {const middle = $derived(cell.x + cell.width / 2)}
         <path d="M{cell.x + 3.5} 6H{cell.x + cell.width - 3.5}M{cell.x + 3.5} 10H{cell.x + cell.width - 3.5}M{middle + 2.5} 3.5L{middle - 2.5} 12.5" stroke="var(--conflict)" stroke-width="1.2" />
       {/if}
     {/each}

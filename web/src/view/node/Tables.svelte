@@ -34,7 +34,7 @@
         {/each}
       {/each}
       {#if chart.keyX !== null}
-        {@const x = chart.keyX}
+        {const x = $derived(chart.keyX)}
         <path d="M{x}-4V{chart.reachedY}" stroke="var(--ink)" stroke-width="1.2" />
         {#if chart.reachedY < chart.bottom}<path d="M{x} {chart.reachedY}V{chart.bottom + 6}" stroke="var(--rule)" stroke-dasharray="2 3" />{/if}
         {#each chart.marks as mark (mark.y)}

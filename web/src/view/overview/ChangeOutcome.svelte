@@ -10,7 +10,7 @@
 
 <div role="status">
   {#if changed !== null}
-    {@const { key, kind, outcome } = changed}
+    {const { key, kind, outcome } = $derived(changed)}
     <p class="words c-{outcome === null ? 'muted' : ROLES[outcome.kind]}" data-outcome={outcome?.kind}>
       <span class="c-ink"><Text word={key} /></span><br />
       {#if outcome === null}

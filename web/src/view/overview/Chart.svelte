@@ -44,7 +44,7 @@
     <span class="m">{title}</span>
     <b class="b">{now}</b>
     {#each lines as { label, role, isDashed }, index (index)}
-      {#if label !== undefined}<b class="b chk c-{role}"><i class:dashed={isDashed}></i>{label}</b>{/if}
+      {#if label !== undefined}<b class="b chk c-{role}"><i class={{ dashed: isDashed }}></i>{label}</b>{/if}
     {/each}
   </figcaption>
   <p class="q t11">{t("overview.peak", { value: peak })}</p>

@@ -35,7 +35,7 @@
 <div class="controls">
   <span class="chk grow" role="group" aria-label={t("keys.format")}>
     {#each formats as one (one)}
-      <button type="button" class="format" class:on={one === format} aria-pressed={one === format} onclick={() => (chosen = one)}>{t(`keys.format.${one}`)}</button>
+      <button type="button" class={["format", { on: one === format }]} aria-pressed={one === format} onclick={() => (chosen = one)}>{t(`keys.format.${one}`)}</button>
     {/each}
   </span>
   {#if cursor !== null || cursors.length > 1}

@@ -27,9 +27,9 @@
       <thead><tr><th>{t("keys.key")}</th><th>{t("keys.type")}</th><th class="r">{t("keys.size")}</th><th class="r">{t("keys.expiry")}</th></tr></thead>
       <tbody>
         {#each rowsOf(found, open) as row, index (index)}
-          {@const indent = `${String(row.depth * 16)}px`}
+          {const indent = $derived(`${String(row.depth * 16)}px`)}
           {#if "prefix" in row}
-            {@const { prefix, word, count, isOpen } = row}
+            {const { prefix, word, count, isOpen } = $derived(row)}
             <tr>
               <td class="name" style:padding-left={indent}>
                 <button type="button" aria-expanded={isOpen} onclick={() => open.delete(prefix) || open.add(prefix)}><span aria-hidden="true">{isOpen ? "−" : "+"}</span> <Text {word} /></button>
@@ -37,12 +37,12 @@
               <td class="m" colspan="3">{tn("keys.inGroup", count)}</td>
             </tr>
           {:else}
-            {@const { key, type, length, expires_at_ms: ends, now_ms } = row.found}
+            {const { key, type, length, expires_at_ms: ends, now_ms } = $derived(row.found)}
             <tr>
               <td class="name" style:padding-left={indent}><KeyLink {keys} {key} /></td>
               <td class="m" lang="en">{type}</td>
               <td class="r m">{length === null ? "–" : type === "string" ? size(length) : tn("keys.elements", length)}</td>
-              <td class="r" class:m={ends === null} title={ends === null ? undefined : moment(ends)}>{length === null ? "–" : ends === null ? t("keys.never") : relative(ends - now_ms)}</td>
+              <td class={["r", { m: ends === null }]} title={ends === null ? undefined : moment(ends)}>{length === null ? "–" : ends === null ? t("keys.never") : relative(ends - now_ms)}</td>
             </tr>
           {/if}
         {/each}

@@ -31,7 +31,7 @@
 <svelte:window onkeydown={({ key }) => key === "Escape" && cancel()} />
 
 {#snippet opener(kind: "delete" | "expire")}
-  <button type="button" class="ul" class:c-down={kind === "delete"} disabled={isBusy} aria-expanded={asked?.kind === kind} onclick={({ currentTarget: by }) => (asked = asked?.kind === kind ? null : { kind, by })}>{t(`keys.${kind}`)}</button>
+  <button type="button" class={["ul", { "c-down": kind === "delete" }]} disabled={isBusy} aria-expanded={asked?.kind === kind} onclick={({ currentTarget: by }) => (asked = asked?.kind === kind ? null : { kind, by })}>{t(`keys.${kind}`)}</button>
 {/snippet}
 
 <p class="controls">
@@ -43,11 +43,11 @@
   <div class="controls question" role="alertdialog" aria-labelledby="delete-question">
     <span id="delete-question">{t("keys.delete.question", { database })}</span>
     <button type="button" class="primary delete" onclick={(event) => send(event, { kind: "delete" })}>{t("keys.delete.confirm")}</button>
-    <button type="button" class="ul" onclick={cancel} use:focus>{t("keys.cancel")}</button>
+    <button type="button" class="ul" onclick={cancel} {@attach focus}>{t("keys.cancel")}</button>
   </div>
 {:else if asked !== null}
   <form class="controls question" onsubmit={(event) => send(event, { kind: "expire", ttlMs: Number(count) * unitMs })}>
-    <label class="chk">{t("keys.expire.in")}<input class="field-in" inputmode="numeric" required pattern={COUNT} title={t("keys.expire.count")} bind:value={count} use:focus /></label>
+    <label class="chk">{t("keys.expire.in")}<input class="field-in" inputmode="numeric" required pattern={COUNT} title={t("keys.expire.count")} bind:value={count} {@attach focus} /></label>
     <select class="field-in" aria-label={t("keys.unit")} bind:value={unitMs}>
       {#each UNITS as [name, ms] (name)}<option value={ms}>{t(`keys.unit.${name}`)}</option>{/each}
     </select>

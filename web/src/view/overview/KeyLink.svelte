@@ -9,7 +9,7 @@
   const isOpen = $derived(keys.isOpen(key));
 </script>
 
-<a href={hashOf({ ...keys.address, key })} class:b={isOpen} aria-current={isOpen ? "true" : undefined}><Text word={key} /></a>
+<a href={hashOf({ ...keys.address, key })} class={{ b: isOpen }} aria-current={isOpen ? "true" : undefined}><Text word={key} /></a>
 
 <style>
   a {

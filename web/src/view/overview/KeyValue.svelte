@@ -26,13 +26,13 @@
   {:else if !answer.ok}
     <Failed failure={answer.failure} />
   {:else}
-    {@const { held, refusal, owners, now_ms } = answer.value}
+    {const { held, refusal, owners, now_ms } = $derived(answer.value)}
     {#if refusal !== null}
       <p class="words"><b class="b c-down">{t("keys.unread")}</b> <span lang="en">{refusal.code} {refusal.message}</span></p>
     {:else if held === null}
       <p>{t("keys.none")}</p>
     {:else}
-      {@const { type, length, expires_at_ms: ends, siblings = 1 } = held}
+      {const { type, length, expires_at_ms: ends, siblings = 1 } = $derived(held)}
       <dl>
         <dt>{t("keys.type")}</dt><dd lang="en">{type}</dd>
         <dt>{t("keys.size")}</dt><dd>{tn(type === "string" ? "keys.bytes" : "keys.elements", length)}</dd>

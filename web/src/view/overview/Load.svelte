@@ -25,16 +25,16 @@
   {:else if history?.value.points.length === 0}
     <p class="m">{t("overview.firstStep")}</p>
   {:else if history !== null}
-    {@const { points, step_seconds: step, bounds_us: bounds, silent } = history.value}
-    {@const last = points.at(-1)}
-    {@const slowest = Math.max(-1, ...points.map(({ p99 }) => p99 ?? -1))}
-    {@const stride = Math.max(1, Math.ceil((slowest + 1) / 4))}
-    {@const heights = (name: "p50" | "p99") => points.map((point) => (point[name] === null ? null : point[name] + 1))}
+    {const { points, step_seconds: step, bounds_us: bounds, silent } = $derived(history.value)}
+    {const last = $derived(points.at(-1))}
+    {const slowest = $derived(Math.max(-1, ...points.map(({ p99 }) => p99 ?? -1)))}
+    {const stride = $derived(Math.max(1, Math.ceil((slowest + 1) / 4)))}
+    {const heights = $derived((name: "p50" | "p99") => points.map((point) => (point[name] === null ? null : point[name] + 1)))}
     <div class="charts">
       {#each [["requests", "owner"], ["errors", "down"]] as const as [name, role] (name)}
-        {@const values = points.map((point) => point[name] / step)}
-        {@const peak = Math.max(...values)}
-        {@const ticks = ticksUpTo(peak)}
+        {const values = $derived(points.map((point) => point[name] / step))}
+        {const peak = $derived(Math.max(...values))}
+        {const ticks = $derived(ticksUpTo(peak))}
         <Chart {name} title={t(`overview.${name}`)} now={t("overview.rate", { rate: rounded(values.at(-1) ?? 0) })} peak={rounded(peak)} ticks={ticks.map(rounded)} top={ticks.at(-1) ?? 1} steps={WINDOW_SECONDS / step} lines={[{ values, role }]} />
       {/each}
       <Chart

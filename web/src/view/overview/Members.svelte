@@ -29,7 +29,7 @@
       </thead>
       <tbody>
         {#each members as member (member.name)}
-          {@const { name, state, answers, refusing, zone, version, keys, bytes, free_bytes, memory_bytes, cpu_percent, clients } = member}
+          {const { name, state, answers, refusing, zone, version, keys, bytes, free_bytes, memory_bytes, cpu_percent, clients } = $derived(member)}
           <tr data-member={name}>
             <th scope="row" class="b">{name}</th>
             <td class={state === "down" || refusing !== null ? "c-down" : state === "up" && answers ? "" : "c-hint"}>{stateOf(member)}</td>

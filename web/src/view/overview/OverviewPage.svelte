@@ -33,16 +33,16 @@
   <header>
     <span class="brand"><Logo /><b class="b t15" lang="en">{t("app.name")}</b></span>
     <nav aria-label={t("nav.views")}>
-      <a href="#overview" class:on={isOverview} aria-current={isOverview ? "page" : undefined}>{t("nav.overview")}</a>
-      <a href="#keys" class:on={isKeys} aria-current={isKeys ? "page" : undefined}>{t("nav.keys")}</a>
-      <a href="#console" class:on={isConsole} aria-current={isConsole ? "page" : undefined}>{t("nav.console")}</a>
+      <a href="#overview" class={{ on: isOverview }} aria-current={isOverview ? "page" : undefined}>{t("nav.overview")}</a>
+      <a href="#keys" class={{ on: isKeys }} aria-current={isKeys ? "page" : undefined}>{t("nav.keys")}</a>
+      <a href="#console" class={{ on: isConsole }} aria-current={isConsole ? "page" : undefined}>{t("nav.console")}</a>
       <a href="./?live={location.hostname}:{port}">{t("nav.cluster")}</a>
       <a href="./#lesson=server">{t("nav.lessons")}</a>
     </nav>
     <span class="grow"></span>
     <span class="settings m">
       {#each languages as language (language)}
-        <button type="button" lang={language} class:on={shown.language === language} aria-pressed={shown.language === language} onclick={() => ui.setLanguage(language)}>{names[language]}</button>
+        <button type="button" lang={language} class={{ on: shown.language === language }} aria-pressed={shown.language === language} onclick={() => ui.setLanguage(language)}>{names[language]}</button>
       {/each}
       <button type="button" onclick={() => ui.toggleTheme()}>{t("nav.theme")}</button>
     </span>

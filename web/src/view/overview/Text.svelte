@@ -17,7 +17,7 @@
 {#if word === ""}
   <i class="m">{t("keys.empty")}</i>
 {:else}
-  <bdi class="mono" class:escaped={isEscaped}>{#each drawn as { text, isEscape }, index (index)}{#if isEscape}<span class="c-flight">{text}</span>{:else}{text}{/if}{/each}{isCut ? "…" : ""}</bdi>
+  <bdi class={["mono", { escaped: isEscaped }]}>{#each drawn as { text, isEscape }, index (index)}{#if isEscape}<span class="c-flight">{text}</span>{:else}{text}{/if}{/each}{isCut ? "…" : ""}</bdi>
 {/if}
 {#if isCut && canExpand}<button type="button" class="ul m t12" onclick={() => (expanded = word)}>{t("keys.whole")}</button>{/if}
 

@@ -25,7 +25,7 @@
       aria-selected={tab.id === chosen}
       aria-controls="panel"
       tabindex={tab.id === chosen ? 0 : -1}
-      class:on={tab.id === chosen}
+      class={{ on: tab.id === chosen }}
       onclick={() => onchoose(tab.id)}
       onkeydown={(event) => press(event, index)}>{tab.name}</button
     >

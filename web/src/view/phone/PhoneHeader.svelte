@@ -56,12 +56,12 @@
   {#if isOpen}
     <nav class="list" aria-label={t("nav.menu")}>
       <div role="group" aria-label={t("nav.mode")}>
-        <button type="button" class:on={scene.mode === "simulated"} aria-pressed={scene.mode === "simulated"} onclick={() => choose(() => actions.setMode("simulated"))}>{t("nav.simulated")}</button>
-        <button type="button" class:on={scene.mode === "live"} aria-pressed={scene.mode === "live"} onclick={() => choose(() => actions.setMode("live"))}>{t("nav.live")}</button>
+        <button type="button" class={{ on: scene.mode === "simulated" }} aria-pressed={scene.mode === "simulated"} onclick={() => choose(() => actions.setMode("simulated"))}>{t("nav.simulated")}</button>
+        <button type="button" class={{ on: scene.mode === "live" }} aria-pressed={scene.mode === "live"} onclick={() => choose(() => actions.setMode("live"))}>{t("nav.live")}</button>
       </div>
       <div role="group" aria-label={t("nav.language")}>
         {#each languages as language (language)}
-          <button type="button" lang={language} class:on={shown.language === language} aria-pressed={shown.language === language} onclick={() => ui.setLanguage(language)}>{names[language]}</button>
+          <button type="button" lang={language} class={{ on: shown.language === language }} aria-pressed={shown.language === language} onclick={() => ui.setLanguage(language)}>{names[language]}</button>
         {/each}
       </div>
       <div>

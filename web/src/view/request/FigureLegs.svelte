@@ -199,21 +199,21 @@
 {/each}
 
 {#each lanes as lane (`${lane.kind} ${String(lane.node)}`)}
-  {@const leg = lane.leg}
-  {@const from = leg?.reachedUs ?? null}
+  {const leg = $derived(lane.leg)}
+  {const from = $derived(leg?.reachedUs ?? null)}
   {#if leg && from !== null && leg.syncedUs !== null}
-    {@const end = x(leg.syncedUs)}
+    {const end = $derived(x(leg.syncedUs))}
     <rect x={x(from)} y={lane.y - 6} width={Math.max(1, end - x(from))} height="12" fill={leg.role === "fallback" ? "var(--hint-fill)" : "var(--muted)"} stroke={leg.role === "fallback" ? "var(--hint)" : "none"} />
     <path d="M{end} {lane.y - 12}V{lane.y + 6}" stroke="var(--ink)" stroke-width="1.8" />
     <path d="M{end - 4.5} {lane.y - 14}h9l-4.5 7Z" fill="var(--ink)" />
-    {@const log = logAt(lane, from, leg.syncedUs)}
+    {const log = $derived(logAt(lane, from, leg.syncedUs))}
     <text class="halo c-muted mid-a" font-size="12" x={log.x} y={log.y}>{fsync(leg, from)}</text>
   {:else if leg && from !== null && isWrite && leg.answeredUs === null && request.outcome === "running"}
     <rect x={x(from)} y={lane.y - 6} width={Math.max(2, x(scene.nowUs) - x(from))} height="12" fill="var(--bg)" stroke="var(--muted)" />
   {/if}
   {#if leg && leg.role === "fallback" && leg.standsFor !== null && leg.syncedUs !== null && leg.answer === "ack"}
-    {@const start = x(leg.syncedUs) + 8}
-    {@const target = down.find((one) => one.node === leg.standsFor)}
+    {const start = $derived(x(leg.syncedUs) + 8)}
+    {const target = $derived(down.find((one) => one.node === leg.standsFor))}
     <path d={waiting(start, lane.y)} stroke="var(--hint)" stroke-width="2" stroke-dasharray="7 4" />
     <Glyph name="hint" role="hint" x={scale.right - 22} y={lane.y} scale={1.3} />
     {#if hasWaitsWord(lane, leg, leg.standsFor)}<text class="halo w5 c-hint end-a" font-size="12" x={waitsAt(lane).x} y={waitsAt(lane).y}>{t("figure.hintWaits", { node: nameIn(scene, leg.standsFor) })}</text>{/if}
@@ -236,6 +236,6 @@
 
 <!-- Words over all lines. -->
 {#each hops as hop, index (index)}
-  {@const word = hopWord(hop)}
+  {const word = $derived(hopWord(hop))}
   {#if hop.label !== ""}<text class="halo w5 c-{hop.role} {hop.isEnd === true ? 'end-a' : ''}" font-size="12" x={word.x} y={word.y}>{hop.label}</text>{/if}
 {/each}

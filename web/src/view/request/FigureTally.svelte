@@ -40,8 +40,8 @@
 <path d={stairs.edge} fill="none" stroke="var(--ink)" stroke-width="2" />
 {#each scale.gaps as { from, to } (from)}<rect x={from + 3} y={top - 8} width={to - from - 6} height={base - top + 14} fill="var(--bg)" />{/each}
 {#each stairs.steps as step (step.node)}
-  {@const name = nameIn(scene, step.node)}
-  {@const nearNext = stairs.steps.find((one) => one.count === step.count + 1)}
+  {const name = $derived(nameIn(scene, step.node))}
+  {const nearNext = $derived(stairs.steps.find((one) => one.count === step.count + 1))}
   <g transform="translate({step.x} {step.y})">
     {#if step.hinted}
       <path d="M0-13L13 0 0 13-13 0Z" fill="var(--bg)" />
@@ -52,7 +52,7 @@
     <text class="w7 mid-a {step.hinted ? 'c-on-hint' : 'c-on-role'}" font-size={name.length > 2 ? 7 : name.length > 1 ? 9 : 11} y="4">{name}</text>
   </g>
   {#if nearNext === undefined || nearNext.x - step.x > GAP + widthOf(step.count) || step.count === decisive}
-    {@const isLast = step.x + GAP + widthOf(step.count) > scale.right}
+    {const isLast = $derived(step.x + GAP + widthOf(step.count) > scale.right)}
     <text class="halo {step.count === decisive ? 'b' : 'c-muted'} {isLast ? 'end-a' : ''}" font-size="12" x={step.x + (isLast ? -GAP : GAP)} y={step.y - 8}>{words(step.count)}</text>
   {/if}
 {/each}

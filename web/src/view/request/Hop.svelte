@@ -18,7 +18,7 @@
   <path d="M{x1} {y1}L{x1 + 20} {level}H{gap.from}" fill="none" stroke="var(--casing)" stroke-width="6" />
   <path d="M{x1} {y1}L{x1 + 20} {level}H{gap.from}" fill="none" stroke={colour} stroke-width="2" />
   <path d="M{gap.from + 2} {level}H{gap.to}" stroke={colour} stroke-width="2" stroke-dasharray="2 5" />
-  {@const side = y2 > level ? -8 : 8}
+  {const side = $derived(y2 > level ? -8 : 8)}
   <path d="M{gap.to + 2} {level}H{Math.max(gap.to + 4, x2 - 14)}L{x2 - 2} {y2 + side}" fill="none" stroke={colour} stroke-width="2" />
   {#if glyph === "dart"}
     <path d="M3 0L-8-5-5.5 0-8 5Z" fill={colour} transform="translate({x2 - 2} {y2 + side}) rotate({side < 0 ? 60 : -60})" />

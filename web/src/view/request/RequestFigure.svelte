@@ -36,8 +36,8 @@
         <text class="c-quiet mid-a" font-size="11" x={tick.x} y="17">{tick.ms === 0 ? t("figure.zero") : number(tick.ms)}</text>
       {/each}
       {#each request.votes as vote, index (vote.node)}
-        {@const x = scale.x((vote.atUs - request.startedUs) / 1000)}
-        {@const lane = lanes.find((one) => one.kind === "coordinator")}
+        {const x = $derived(scale.x((vote.atUs - request.startedUs) / 1000))}
+        {const lane = $derived(lanes.find((one) => one.kind === "coordinator"))}
         {#if lane}<path d="M{x} {lane.y + 6}V{base - (index + 1) * rise}" stroke="var(--muted)" stroke-dasharray="2 3" />{/if}
       {/each}
       {#if decided !== null}<path d="M{decided} 26V{base - countedVotes(request) * rise}" stroke="var(--ink)" stroke-width="1.4" />{/if}

@@ -68,12 +68,12 @@
 {#if list.length > 0}
   <ol style:--digits={digits}>
     {#each list as request, index (request.number)}
-      {@const { glyph, role } = mark(request)}
+      {const { glyph, role } = $derived(mark(request))}
       <li>
         <button
           bind:this={rows[request.number]}
           type="button"
-          class:on={request.number === scene.followed}
+          class={{ on: request.number === scene.followed }}
           aria-current={request.number === scene.followed ? "true" : undefined}
           onclick={() => followRequest(view, request.number)}
           onkeydown={(event) => press(event, index)}

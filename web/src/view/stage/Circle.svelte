@@ -24,12 +24,12 @@
 
 <circle cx={centre.x} cy={centre.y} r={nodeRing} fill="none" stroke="var(--rule)" stroke-width="2" />
 {#each legs as { start, end, hasHead, isOwner }, index (index)}
-  {@const tip = at(centre, end, nodeRing)}
-  {@const colour = isOwner ? "var(--ink)" : "var(--hint)"}
+  {const tip = $derived(at(centre, end, nodeRing))}
+  {const colour = $derived(isOwner ? "var(--ink)" : "var(--hint)")}
   <path d={arc(centre, nodeRing, start, end)} fill="none" stroke={colour} stroke-width={size / 2.4} />
   {#if hasHead}<path d="M0-1L1.8 0 0 1Z" fill={colour} transform="translate({short(tip.x)} {short(tip.y)}) rotate({short(end)}) scale({short(size)})" />{/if}
 {/each}
 {#if from !== null}
-  {@const { x, y } = at(centre, from, nodeRing)}
+  {const { x, y } = $derived(at(centre, from, nodeRing))}
   <circle cx={x} cy={y} r={size} fill="var(--ink)" />
 {/if}

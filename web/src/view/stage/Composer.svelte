@@ -32,7 +32,7 @@
   }
 </script>
 
-<form class="composer" class:compact={isCompact} onsubmit={send} aria-label={t("composer.label")} novalidate>
+<form class={["composer", { compact: isCompact }]} onsubmit={send} aria-label={t("composer.label")} novalidate>
   {#if isCompact}
     <select class="field-in b" aria-label={t("composer.label")} value={draft.verb} onchange={(event) => actions.setDraft({ verb: verbs.find((verb) => verb === event.currentTarget.value) ?? "put" })}>
       {#each verbs as verb (verb)}<option value={verb}>{verbName(verb)}</option>{/each}
@@ -40,12 +40,12 @@
   {:else}
     <div class="verbs" role="group" aria-label={t("composer.label")}>
       {#each verbs as verb (verb)}
-        <button type="button" class:on={draft.verb === verb} aria-pressed={draft.verb === verb} onclick={() => actions.setDraft({ verb })}>{verbName(verb)}</button>
+        <button type="button" class={{ on: draft.verb === verb }} aria-pressed={draft.verb === verb} onclick={() => actions.setDraft({ verb })}>{verbName(verb)}</button>
       {/each}
     </div>
   {/if}
   <label class="field wide">
-    <span class:hidden-text={isCompact}>{t("composer.key")}</span>
+    <span class={{ "hidden-text": isCompact }}>{t("composer.key")}</span>
     <input
       id="composer-key"
       class="field-in"
@@ -59,7 +59,7 @@
   </label>
   {#if draft.verb === "put"}
     <label class="field wide">
-      <span class:hidden-text={isCompact}>{t("composer.value")}</span>
+      <span class={{ "hidden-text": isCompact }}>{t("composer.value")}</span>
       <input
         id="composer-value"
         class="field-in"

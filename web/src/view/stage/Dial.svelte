@@ -16,7 +16,7 @@
 
 <circle cx={layout.centre.x} cy={layout.centre.y} r={layout.radius - layout.band / 2} fill="none" stroke="var(--band)" stroke-width={layout.band} />
 {#each shown as { node, path } (node)}
-  {@const isSelected = node === selected}
+  {const isSelected = $derived(node === selected)}
   <path d={path} fill="none" stroke={isSelected ? "var(--ink)" : "var(--quiet)"} opacity={isSelected ? 1 : 0.8} stroke-width={owners.length > 2048 ? 0.5 : 1.05} />
 {/each}
 {#each { length: Math.max(0, shown.length - 1) }, index (index)}

@@ -11,7 +11,7 @@
   const selected = $derived(view.scene.selectedNode);
 </script>
 
-<div class="faults t12" class:roomy={isRoomy} class:in-row={isRow} role="group" aria-labelledby="faults-title">
+<div class={["faults t12", { roomy: isRoomy, "in-row": isRow }]} role="group" aria-labelledby="faults-title">
   <b id="faults-title" class="b">{selected === null ? t("faults.none") : t("faults.title", { node: nameIn(view.scene, selected) })}</b>
   {#each faults as fault (fault.id)}
     <button type="button" onclick={fault.act} aria-keyshortcuts={fault.shortcut} data-fault={fault.id} title={fault.id === "halves" ? t("stage.drawCut") : undefined}>

@@ -33,7 +33,7 @@
   <div class="m">{times}</div>
   <div class="links">
     {#if flight.request !== null}
-      {@const request = flight.request}
+      {const request = $derived(flight.request)}
       <button type="button" class="ul" onclick={() => follow(request)}>{t("flight.followRequest", { number: request })}</button>
     {/if}
     <button type="button" class="ul" onclick={() => chooseNode(view, flight.from)}>

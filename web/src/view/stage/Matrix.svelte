@@ -69,7 +69,7 @@
       <tr>
         <th scope="row" class="t11 m">{nameIn(scene, by)}</th>
         {#each nodes as column, of (column.name)}
-          {@const what = cell(by, of)}
+          {const what = $derived(cell(by, of))}
           <td>
             {#if what === "own"}
               <Icon name="down" role="down" size={14} /><span class="hidden-text">{t("matrix.own")}</span>
@@ -92,7 +92,7 @@
   <div class="said sides t12 w5" style:width={room === null ? undefined : `${room.width}px`}>{t("matrix.sides", { one: namesIn(scene, sides[0] ?? []).join(" "), other: sides.slice(1).map((side) => namesIn(scene, side).join(" ")).join(" | ") })}</div>
 {:else if sentences.length > 0}
   <!-- What does not fit says that there is more; the crosses above say the same. -->
-  <div class="said t12 w5 c-down" class:short={room !== null} style:width={room === null ? undefined : `${room.width}px`} style:--lines={room?.lines} title={room === null ? undefined : sentences.join("\n")}>
+  <div class={["said t12 w5 c-down", { short: room !== null }]} style:width={room === null ? undefined : `${room.width}px`} style:--lines={room?.lines} title={room === null ? undefined : sentences.join("\n")}>
     {#each sentences as sentence (sentence)}<p>{sentence}</p>{/each}
   </div>
 {:else if nodes.some((node) => !isDown(node.state))}

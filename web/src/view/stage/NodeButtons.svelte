@@ -45,7 +45,7 @@
 
 <ul aria-label={t("stage.nodes")}>
   {#each nodes as node, index (node.name)}
-    {@const point = points[index]}
+    {const point = $derived(points[index])}
     {#if point}
       <li>
         <button

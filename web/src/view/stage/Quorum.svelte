@@ -60,7 +60,7 @@
   {/if}
 {/snippet}
 
-<div class="quorum t12" class:roomy={isRoomy} role="group" aria-label={t("quorum.label")}>
+<div class={["quorum t12", { roomy: isRoomy }]} role="group" aria-label={t("quorum.label")}>
   <div class="w" style:margin-right="{width - (seatX(Math.min(space.w, seats) - 1) + x) / 2 - half}px">{@render choice("w", t("quorum.w", { count: space.w }), t("quorum.writes"), space.n)}</div>
   <div class="seats">
     {@render choice("n", t("quorum.n", { count: space.n }), t("quorum.replicas"), Math.min(7, nodeCount))}

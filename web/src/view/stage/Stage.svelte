@@ -119,7 +119,7 @@
   {#each words as line, index (index)}<div class={index === 0 ? "b c-ink" : ""}>{line}</div>{/each}
 {/snippet}
 
-<div class="stage" role="group" aria-label={t("stage.label")} class:compact={isCompact} bind:clientWidth={width} bind:clientHeight={height} data-stage>
+<div class={["stage", { compact: isCompact }]} role="group" aria-label={t("stage.label")} bind:clientWidth={width} bind:clientHeight={height} data-stage>
   {#if width > 0 && height > 0}
     <Ring bind:this={ring} {layout} {points} {numerals} dial={hasDial ? "table" : "none"}>
       <!-- Pointing at the stage is a second way to what the buttons and keys do. -->

@@ -21,12 +21,12 @@
     <caption class="b t13">{t("table.nodes")}</caption>
     <thead>
       <tr>
-        {#each ["table.node", "table.state", "table.partitions", "table.keys", "table.hints", "table.memtable"] as const as key, index (key)}<th scope="col" class:r={index > 1}>{t(key)}</th>{/each}
+        {#each ["table.node", "table.state", "table.partitions", "table.keys", "table.hints", "table.memtable"] as const as key, index (key)}<th scope="col" class={{ r: index > 1 }}>{t(key)}</th>{/each}
       </tr>
     </thead>
     <tbody>
       {#each nodes as node, index (node.name)}
-        <tr class:on={scene.selectedNode === index}>
+        <tr class={{ on: scene.selectedNode === index }}>
           <th scope="row"><button type="button" class="ul b" aria-pressed={scene.selectedNode === index} onclick={() => chooseNode(view, index)}>{nameIn(scene, index)}</button></th>
           <td>{stateName(node)}</td>
           <td class="r">{number(node.partitions)}</td>
@@ -41,7 +41,7 @@
     <caption class="b t13">{t("table.messages")}</caption>
     <thead>
       <tr>
-        {#each ["table.what", "table.from", "table.to", "table.arrives"] as const as key, index (key)}<th scope="col" class:r={index > 2}>{t(key)}</th>{/each}
+        {#each ["table.what", "table.from", "table.to", "table.arrives"] as const as key, index (key)}<th scope="col" class={{ r: index > 2 }}>{t(key)}</th>{/each}
       </tr>
     </thead>
     <tbody>
@@ -49,7 +49,7 @@
         <tr>
           <th scope="row">
             {#if flight.request !== null}
-              {@const request = flight.request}
+              {const request = $derived(flight.request)}
               <button type="button" class="ul" onclick={() => followRequest(view, request)}>{lookUp(flight.label, "flight.other")} #{flight.request}</button>
             {:else}{lookUp(flight.label, "flight.other")}{/if}
           </th>

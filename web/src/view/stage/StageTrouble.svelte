@@ -41,8 +41,8 @@
     <TroubleActions {trouble} />
   </div>
 {:else if isAllDown(scene)}
-  <div class="note" class:small={isSmall} role="status" style:left="{x}px" style:top="{y}px" style:max-width="{Math.max(72, room)}px">
-    <p class="b" class:t12={isSmall}>{t(isSmall ? "stage.allDownShort" : "stage.allDown")}</p>
+  <div class={["note", { small: isSmall }]} role="status" style:left="{x}px" style:top="{y}px" style:max-width="{Math.max(72, room)}px">
+    <p class={["b", { t12: isSmall }]}>{t(isSmall ? "stage.allDownShort" : "stage.allDown")}</p>
   </div>
 {:else if scene.isLoading && isSlow}
   <div class="note" role="status" style:left="{x}px" style:top="{y}px">

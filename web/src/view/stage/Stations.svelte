@@ -136,19 +136,19 @@
 </script>
 
 {#if client}
-  {@const half = layout.compact ? 5 : 7}
+  {const half = $derived(layout.compact ? 5 : 7)}
   <path d="M{short(client.from.x)} {short(client.from.y)}L{short(client.to.x)} {short(client.to.y)}" stroke="var(--casing)" stroke-width="5" />
   <path d="M{short(client.from.x)} {short(client.from.y)}L{short(client.to.x)} {short(client.to.y)}" stroke="var(--flight)" stroke-width="1.5" stroke-dasharray="2 3" />
   <rect x={client.from.x - half} y={client.from.y - half} width={2 * half} height={2 * half} fill="var(--bg)" stroke="var(--ink)" stroke-width="1.8" />
   {#if figure !== null}
     <text class="halo c-muted mid-a" font-size="12" x={client.from.x} y={client.from.y + (client.to.y > client.from.y ? -10 : 19)}>{t("stage.client")}</text>
   {:else if !layout.compact}
-    {@const isTop = isClientTop(layout, client.from)}
+    {const isTop = $derived(isClientTop(layout, client.from))}
     <text class="c-muted {isTop ? '' : 'mid-a'}" font-size="12" x={client.from.x + (isTop ? 14 : 0)} y={client.from.y + (isTop ? 4 : 24)}>{t("stage.client")}</text>
   {/if}
 {/if}
 {#each points as point, index (index)}
-  {@const node = nodes[index]}
+  {const node = $derived(nodes[index])}
   {#if node}
     <Station {node} name={nameIn(scene, index)} x={point.x} y={point.y} radius={layout.nodeRadius} clear={layout.nodeClear} tone={figure === null ? null : (figure.tones[index] ?? "plain")} role={held.get(index)} isSelected={figure === null && scene.selectedNode === index} isBeyond={figure === null && isBeyond(index)} isCompact={layout.compact} />
   {:else}

@@ -42,13 +42,13 @@
   {/if}
 {/each}
 {#each walk.stops as stop, index (index)}
-  {@const { x, y } = stop.point}
+  {const { x, y } = $derived(stop.point)}
   {#if stop.role === "hint"}
     <Glyph name="hint" role="hint" {x} {y} scale={layout.compact ? 1.05 : 1.35} />
   {:else if stop.role === "spare" || stop.role === "fallbackDown"}
     <Glyph name="fallback" role={stop.role === "spare" ? "muted" : "down"} {x} {y} scale={layout.compact ? 1.05 : 1.35} />
   {:else}
-    {@const isOwner = stop.role === "owner"}
+    {const isOwner = $derived(stop.role === "owner")}
     <circle cx={x} cy={y} r={layout.compact ? 6.5 : 8} fill={isOwner ? "var(--owner)" : "var(--bg)"} stroke={isOwner ? "var(--owner)" : "var(--down)"} stroke-width="1.6" />
     <text class="mid-a w7 {isOwner ? 'c-on-role' : 'c-down'}" font-size={layout.compact ? 9 : 11} {x} y={y + (layout.compact ? 3.4 : 4)}>{nameIn(scene, stop.step.node).length > 2 ? (stop.step.place ?? "") : nameIn(scene, stop.step.node)}</text>
   {/if}

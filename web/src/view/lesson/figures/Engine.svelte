@@ -29,7 +29,7 @@
   const isReplayed = $derived(record !== undefined && record.value === value && scene.marks.some((mark) => mark.kind === "crash" && mark.node === node && mark.fromUs > record.askedUs));
 </script>
 
-<div class="engine" class:stopped={!isRunning} data-figure="engine">
+<div class={["engine", { stopped: !isRunning }]} data-figure="engine">
   <div class="name"><b class="b">{w("node", { node: nameIn(scene, node) })}</b> {#if !isRunning}<b class="b c-down">{w("stopped")}</b>{/if}</div>
   <div class="place" data-place="memtable">
     <div class="head">
@@ -51,7 +51,7 @@
     {:else if isFlushed}
       <div class="none m"><s>put {key} “{record.value}”</s><span>{w("logDropped")}</span></div>
     {:else}
-      {@const isSynced = record.syncedUs !== null}
+      {const isSynced = $derived(record.syncedUs !== null)}
       <div class="entry"><span>put {key} “{record.value}”</span><span class={isSynced ? "c-owner" : "c-flight"}>{w(isSynced ? "synced" : "syncing")}</span></div>
     {/if}
   </div>

@@ -17,7 +17,7 @@
       <div>
         <div class="b c-{role}">{w(text, { key: probe.key })}</div>
         <div class="bits c-{role}" role="img" aria-label={w("filterBits", { bits: probe.bits.map((bit) => (filter.bits[bit] === true ? 1 : 0)).join(", ") })}>
-          {#each filter.bits as isSet, bit (bit)}<span class:set={isSet} class:picked={probe.bits.includes(bit)}>{isSet ? 1 : 0}</span>{/each}
+          {#each filter.bits as isSet, bit (bit)}<span class={{ set: isSet, picked: probe.bits.includes(bit) }}>{isSet ? 1 : 0}</span>{/each}
         </div>
       </div>
     {/if}

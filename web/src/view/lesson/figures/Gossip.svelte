@@ -36,12 +36,12 @@
   {/snippet}
 </Cluster>
 <!-- Hidden parts keep their room, so that no node moves away under the pointer. -->
-<div class:waiting={!isShown}>
+<div class={{ waiting: !isShown }}>
   <p class="legend"><span>■ {w("probedSelf", { count: probed })}</span> <span class="c-flight">● {w("heardOfIt", { count: news.length - probed })}</span></p>
-  <div class="chart" class:outdated={isPoked} aria-hidden="true">
+  <div class={["chart", { outdated: isPoked }]} aria-hidden="true">
     {#each run?.trail ?? [] as one (one.nowUs)}<span style:height="{(100 * newsIn(one).length) / others}%"></span>{/each}
   </div>
-  <p class="legend m" class:outdated={isPoked}>{w("knowOverTime")}</p>
+  <p class={["legend m", { outdated: isPoked }]}>{w("knowOverTime")}</p>
 </div>
 
 <style>

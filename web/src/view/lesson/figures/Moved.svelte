@@ -20,20 +20,20 @@
 
 <Area name="moved">
   {#snippet children({ width, height, em })}
-    {@const size = Math.min(width / rings.length - em, height - 1.6 * em)}
-    {@const [outer, band] = [size / 2 - 0.8 * em, size * 0.15]}
+    {const size = $derived(Math.min(width / rings.length - em, height - 1.6 * em))}
+    {const [outer, band] = $derived([size / 2 - 0.8 * em, size * 0.15])}
     <div class="rings">
       {#each rings as { name, cells } (name)}
-        {@const step = 360 / cells.length}
+        {const step = $derived(360 / cells.length)}
         <div class="ring">
           <svg width={size} height={size} viewBox="{-size / 2} {-size / 2} {size} {size}" aria-hidden="true">
             {#each [false, true] as isMoved (isMoved)}
-              {@const thickness = band / (cells[0]?.length ?? 1)}
-              {@const arcs = cells.flatMap((copies, index) => copies.map((one, track) => (one === isMoved ? arc(CENTRE, outer - (track + 0.5) * thickness, (index + 0.08) * step, (index + 0.92) * step) : "")))}
-              <path class:moved={isMoved} d={arcs.join("")} stroke-width={thickness - 1} />
+              {const thickness = $derived(band / (cells[0]?.length ?? 1))}
+              {const arcs = $derived(cells.flatMap((copies, index) => copies.map((one, track) => (one === isMoved ? arc(CENTRE, outer - (track + 0.5) * thickness, (index + 0.08) * step, (index + 0.92) * step) : ""))))}
+              <path class={{ moved: isMoved }} d={arcs.join("")} stroke-width={thickness - 1} />
             {/each}
             {#if name === "ringMoved" && key !== null}
-              {@const { x, y } = at(CENTRE, (key.partition + 0.5) * step, outer + 0.45 * em)}
+              {const { x, y } = $derived(at(CENTRE, (key.partition + 0.5) * step, outer + 0.45 * em))}
               <circle cx={x} cy={y} r={0.3 * em} />
             {/if}
           </svg>

@@ -18,8 +18,8 @@
 
 {#if summary !== undefined}
   <!-- A node that has left the cluster cannot come back. While none runs, nobody can tell who is a member. -->
-  {@const isGone = hasLeft(summary) && !isAllDown(scene)}
-  {@const label = isGone ? t("node.button", { node: name, state: t("state.left") }) : poke.label}
+  {const isGone = $derived(hasLeft(summary) && !isAllDown(scene))}
+  {const label = $derived(isGone ? t("node.button", { node: name, state: t("state.left") }) : poke.label)}
   <button type="button" disabled={isGone} aria-label={label} title={label} data-node={summary.name} onclick={() => onPoke(poke)}>
     <svg viewBox="-18 -18 36 36" aria-hidden="true">
       <Station node={summary} {name} x={0} y={0} radius={15} clear={0} tone="plain" isSelected={false} isCompact />

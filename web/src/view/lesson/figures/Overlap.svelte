@@ -14,14 +14,14 @@
 
 <table data-figure="overlap">
   <thead>
-    <tr><td></td>{#each owners as node (node)}<th scope="col" class:both={isInAll(node)}>{nameIn(scene, node)}</th>{/each}</tr>
+    <tr><td></td>{#each owners as node (node)}<th scope="col" class={{ both: isInAll(node) }}>{nameIn(scene, node)}</th>{/each}</tr>
   </thead>
   <tbody>
     {#each requests.filter((request) => request !== undefined) as request (request.number)}
-      {@const value = request.value ?? request.received?.values[0]}
+      {const value = $derived(request.value ?? request.received?.values[0])}
       <tr>
         <th scope="row">{request.verb}{value === undefined ? "" : ` “${value}”`}, {quorumName(scene, request.verb, request.needed)}</th>
-        {#each owners as node (node)}<td class:both={isInAll(node)}>{quorumOf(request).includes(node) ? w(request.verb === "get" ? "answered" : "stored") : ""}</td>{/each}
+        {#each owners as node (node)}<td class={{ both: isInAll(node) }}>{quorumOf(request).includes(node) ? w(request.verb === "get" ? "answered" : "stored") : ""}</td>{/each}
       </tr>
     {/each}
   </tbody>

@@ -14,13 +14,13 @@
 
 <div class="queue" data-figure="queue">
   {#each STAGES as stage (stage)}
-    {@const list = jobs[stage]}
+    {const list = $derived(jobs[stage])}
     <div class="list {stage}">
       <b class="b">{w(TITLES[stage])}</b>
       {#if list === null || list.length === 0}
         <span class="none m">{w(list === null ? "notRead" : "noJobs")}</span>
       {:else}
-        {@const shown = list.length > SHOWN_MAX ? list.slice(0, SHOWN_MAX - 1) : list}
+        {const shown = $derived(list.length > SHOWN_MAX ? list.slice(0, SHOWN_MAX - 1) : list)}
         <ol>
           {#each shown as job, index (index)}<li>{job}</li>{/each}
           {#if shown.length < list.length}<li>+{list.length - shown.length}</li>{/if}

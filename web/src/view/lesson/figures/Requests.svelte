@@ -25,9 +25,9 @@
 
 <ol data-figure="requests">
   {#each requests as request, index (index)}
-    <li aria-hidden={request === undefined} class:free={request === undefined}>
+    <li aria-hidden={request === undefined} class={{ free: request === undefined }}>
       {#if request !== undefined}
-        {@const { text, role } = answerOf(request)}
+        {const { text, role } = $derived(answerOf(request))}
         <span>{askedOf(request)}</span><b class="b c-{role}">{text}</b>
       {/if}
     </li>

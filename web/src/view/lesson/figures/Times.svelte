@@ -18,11 +18,11 @@
     <div class="write">
       <b class="b">{w(write.endedUs === null ? "stillWaiting" : "answeredAfter", { quorum: quorumName(scene, "put", write.needed), ms: milliseconds(tookUs(write, write.endedUs)) })}</b>
       {#each write.legs.toSorted((one, other) => one.node - other.node) as { node, answeredUs }, index (index)}
-        {@const us = tookUs(write, answeredUs)}
-        {@const isCounted = quorumOf(write).includes(node)}
+        {const us = $derived(tookUs(write, answeredUs))}
+        {const isCounted = $derived(quorumOf(write).includes(node))}
         <span class="b">{nameIn(scene, node)}</span>
-        <span class="bar" class:counted={isCounted} style:width="{Math.min(100, (100 * us) / fullUs)}%"></span>
-        <span class="r" class:m={!isCounted}>{answeredUs === null && us > 2 * fullUs && write.endedUs !== null ? w("inDoubt") : w(isCounted || write.endedUs === null ? "ms" : "notAwaited", { ms: milliseconds(us) })}</span>
+        <span class={["bar", { counted: isCounted }]} style:width="{Math.min(100, (100 * us) / fullUs)}%"></span>
+        <span class={["r", { m: !isCounted }]}>{answeredUs === null && us > 2 * fullUs && write.endedUs !== null ? w("inDoubt") : w(isCounted || write.endedUs === null ? "ms" : "notAwaited", { ms: milliseconds(us) })}</span>
       {/each}
     </div>
   {/each}
