@@ -11,7 +11,7 @@
 
 <div class="area" data-figure={name} style:min-height={least} bind:clientWidth={width} bind:clientHeight={height}>
   <div class="em" bind:clientWidth={em}></div>
-  {#if width > 0 && em > 0}<div class="inside">{@render children({ width, height, em })}</div>{/if}
+  {#if width > 0 && height > 0 && em > 0}<div class="inside">{@render children({ width, height, em })}</div>{/if}
 </div>
 
 <style>
