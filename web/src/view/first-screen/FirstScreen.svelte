@@ -46,7 +46,7 @@
   <p class="panel c-down" role="alert">{sentenceOf(scene.trouble, { event: scene.events })}</p>
 {:else if cluster.isReady}
   <div class="cluster" data-playing={isPlaying || scene.isPlaying} bind:clientWidth={width} bind:clientHeight={height} {@attach watch}>
-    {#if width > 0}
+    {#if width > 0 && height > 0}
       <RingFigure
         room={{ width, height, em: Math.min(width, height) < 440 ? 12 : 15 }}
         dial="circle"
