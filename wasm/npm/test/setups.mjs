@@ -142,5 +142,6 @@ test("Vitest with jsdom works", () => {
     });`;
   fs.writeFileSync(join(project, "store.spec.js"), spec);
   const words = ["run", "store.spec.js", "--environment=jsdom", `--testTimeout=${PATIENCE_MS}`, "--reporter=json"];
-  assert.equal(JSON.parse(run(process.execPath, "node_modules/vitest/vitest.mjs", ...words)).numPassedTests, 2);
+  run(process.execPath, "node_modules/vitest/vitest.mjs", ...words, "--outputFile=report.json");
+  assert.equal(JSON.parse(fs.readFileSync(join(project, "report.json"), "utf8")).numPassedTests, 2);
 });
