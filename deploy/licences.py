@@ -27,7 +27,10 @@ def parts():
     used = set(re.findall(r"^(\S+) v(\S+)", tree, re.M))
     for crate in json.loads(cargo("metadata", "--format-version", "1"))["packages"]:
         if crate["source"] and (crate["name"], crate["version"]) in used:
-            yield f"{crate['name']} {crate['version']}", texts_in(Path(crate["manifest_path"]).parent) or [crate["license"]]
+            folder = Path(crate["manifest_path"]).parent
+            # libmimalloc-sys has its licence beside the C sources that it brings.
+            texts = texts_in(folder) or [text for inner in sorted(folder.iterdir()) if inner.is_dir() for text in texts_in(inner)]
+            yield f"{crate['name']} {crate['version']}", texts or [crate["license"]]
 
 
 def main():
