@@ -433,7 +433,7 @@ impl<L: Label, B: Buffer> Connection<L, B> {
             blocking.interrupt(Interruption::Drained);
         }
         self.check_presence(driver);
-        let sender = self.sender.lend(driver.now());
+        let sender = self.sender.lend(driver.now(), driver.polls());
         driver.run(sequence, RunningTask::new(task, sender));
     }
 

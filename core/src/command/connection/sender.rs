@@ -47,6 +47,8 @@ pub struct Sender {
     /// Set once it has hung up.
     gone: Option<Since>,
     own: OwnWrites,
+    /// A task has it. The task is not told of a pause that begins while it runs, but its connection is.
+    is_lent: bool,
 }
 
 impl Sender {
@@ -112,17 +114,24 @@ impl Sender {
     #[inline]
     pub fn on_reply(&mut self, hash: u32, reply: &Reply, polls: &Polls) {
         if let Reply::Written(WriteReply { stamp: Some(stamp), .. }) = reply {
-            if self.is_fresh() {
-                self.own.forget_before(polls.connected_at(Micros(0)));
-            }
+            self.forget_old_writes(polls);
             self.own.add(hash, stamp.hlc);
         }
     }
 
+    /// Drops the stamps that are older than any [`Since`] that is still to come.
+    #[inline]
+    fn forget_old_writes(&mut self, polls: &Polls) {
+        if self.is_fresh() && !self.is_lent {
+            self.own.forget_before(polls.connected_at(Micros(0)));
+        }
+    }
+
     /// Returns the state for a task, which runs alone. A pause holds for all of its requests.
-    pub fn lend(&mut self, now: Now) -> Sender {
+    pub fn lend(&mut self, now: Now, polls: &Polls) -> Sender {
+        self.forget_old_writes(polls);
         let pause = self.pause_at(now).map(|pause| Pause { until: Micros(u64::MAX), ..pause });
-        Sender { pause, own: core::mem::take(&mut self.own), ..*self }
+        Sender { pause, own: core::mem::take(&mut self.own), is_lent: true, ..*self }
     }
 
     /// Takes back what the task has learned.
@@ -172,5 +181,42 @@ impl OwnWrites {
             *newest = stamp.max(*newest);
         }
         self.by_key.get(&hash).copied().unwrap_or_default().max(self.dropped)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::MemberId;
+    use crate::version::Stamp;
+
+    fn poll_at(polls: &mut Polls, ms: u64) -> Now {
+        let now = Now { mono: Micros::from_millis(ms), wall: Micros::from_millis(ms) };
+        (0..3).for_each(|_| polls.begin_turn(now, true));
+        now
+    }
+
+    /// Runs a task that writes the keys 1 and 2 at that time, and gets its replies a second later.
+    fn run_task(sender: &mut Sender, polls: &mut Polls, ms: u64) {
+        let mut lent = sender.lend(poll_at(polls, ms), polls);
+        poll_at(polls, ms + 1_000);
+        let stamp = Some(Stamp { hlc: Hlc::from_millis(ms), member: MemberId(0) });
+        let reply = Reply::Written(WriteReply { existed: false, acks: 2, hinted: 0, stamp });
+        [1, 2].into_iter().for_each(|hash| lent.on_reply(hash, &reply, polls));
+        sender.take_back(&mut lent);
+    }
+
+    #[test]
+    fn the_writes_of_a_task_are_remembered_through_a_pause() {
+        let (mut sender, mut polls) = (Sender::default(), Polls::default());
+        run_task(&mut sender, &mut polls, 5_000);
+        assert_eq!([1, 2].map(|hash| sender.own.newest(hash)), [Hlc::from_millis(5_000); 2]);
+    }
+
+    #[test]
+    fn a_client_that_runs_only_tasks_keeps_no_old_stamps() {
+        let (mut sender, mut polls) = (Sender::default(), Polls::default());
+        (1..=10).for_each(|round| run_task(&mut sender, &mut polls, round * 5_000));
+        assert_eq!(sender.own.recent.len(), 2);
     }
 }
