@@ -18,6 +18,7 @@ use super::planning::learners::Learners;
 use super::planning::newcomers::explain_call_off;
 use super::planning::reports::{Reports, Subject};
 use super::planning::schedule::Schedule;
+use super::planning::sharding::stop_for_room;
 use super::recovery::founding::is_succeeded_by;
 use super::recovery::introductions;
 use super::{Control, Departure, Leave, Notice, Setting, Start};
@@ -26,6 +27,7 @@ use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
 use crate::message::{Ballot, ControlMessage, Expected, Header, Introduction, JoinRequest, Trust, Word};
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Step};
+use crate::ring::Transition;
 use crate::ring::{
     Conflict, ConflictKind, Extension, Folder, Member, PartitionState, Report, Topology, fence,
 };
@@ -338,6 +340,12 @@ impl Control {
         let port = Setting::ClusterPort(current.me, self.config.listen_cluster.clone());
         settings.extend(Some(port).filter(|port| port.is_open(&current.extension) && !self.has_moved()));
         let room = self.room.request(current);
+        self.sharding.keep(|(epoch, _)| *epoch == current.topology.epoch);
+        let mut sharding: Vec<_> =
+            self.sharding.requested(now).into_iter().map(|(_, request)| request).collect();
+        let own_disk = self.room.disks().members.get(&current.me);
+        sharding.extend(own_disk.and_then(|disk| stop_for_room(&current.extension, disk.space)));
+        sharding.extend(self.pause_timer.request(now, &current.extension));
         let requests = Requests {
             joins: &self.admission.granted(now, &current.topology),
             departures: &departures,
@@ -345,6 +353,7 @@ impl Control {
             keyspaces: &self.keyspaces.requested(now),
             users: &self.users.requested(now),
             settings: &settings,
+            sharding: &sharding,
             room: room.as_ref(),
             reports: &self.reports,
             adopted: &self.adopted(),
@@ -383,11 +392,14 @@ impl Control {
                 && requests.keyspaces.is_empty()
                 && requests.users.is_empty()
                 && requests.settings.is_empty()
+                && requests.sharding.is_empty()
                 && requests.put_back.is_empty());
-            // No other member knows of a change of users, a lack of room, a comparison, a refill, an
+            let is_copying = requests.extension.sharding.is_some_and(|it| it.stage.attempt().is_some());
+            // No other member knows of a change of users or of a stage, a lack of room, a comparison, a refill, an
             // inheritance or a fork, so this node does not wait for its turn.
             let is_own = !requests.users.is_empty()
                 || !requests.settings.is_empty()
+                || requests.sharding.iter().any(|it| !matches!(it.transition, Transition::Resume(_)))
                 || requests.room.is_some()
                 || requests.redundant.is_some()
                 || requests.departures.iter().any(|departure| departure.how == Leave::Refill)
@@ -395,7 +407,7 @@ impl Control {
                 || !requests.forked.is_empty();
             (
                 evolution::amount(topology, requests),
-                is_requested || topology.members.iter().any(is_awaited),
+                is_requested || is_copying || topology.members.iter().any(is_awaited),
                 is_own,
             )
         });
@@ -404,6 +416,9 @@ impl Control {
             // Requests end when they are not repeated, and what is in the way of a successor may end at any
             // time.
             self.schedule.look_again_by(now + Micros::from_millis(500));
+        }
+        if let Some(at) = self.pause_timer.ends_at().filter(|at| now < *at) {
+            self.schedule.look_again_by(at);
         }
         let before =
             if is_own { 0 } else { self.first_live().take_while(|id| !self.is_me(*id)).count() as u64 };
@@ -664,6 +679,7 @@ impl Control {
             self.admission.on_protocol_raised(&topology);
         }
         self.gate.follow(now, &topology, &extension, me);
+        self.pause_timer.follow(now, &extension);
         self.detector.follow(&topology, me);
         self.acceptor.follow(topology.epoch);
         self.proposer.reset();

@@ -8,6 +8,7 @@ use super::planning::setting::Setting;
 use super::planning::users::UsersRequest;
 use crate::base::{Epoch, MemberId, PartitionId};
 use crate::message::ControlMessage;
+use crate::ring::ShardingRequest;
 use crate::ring::{Report, ShardUse};
 use alloc::vec::Vec;
 
@@ -53,6 +54,8 @@ pub enum Input {
     /// A client or an operator changes a setting. To be repeated likewise. It holds only in that epoch, so
     /// it undoes no later change.
     Set(Epoch, Setting),
+    /// An operator or this node's copier changes the stage of sharding. To be repeated likewise, and only for that epoch.
+    Sharding(Epoch, ShardingRequest),
     /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
     AcceptLoss,
     /// A shard of this node has written data.

@@ -64,6 +64,7 @@ pub use spread::Spread;
 use crate::base::{Bug, Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader};
 use crate::message::{ControlMessage, Header, JoinRequest, Word};
 use crate::register::{Answer, Proposal, Proposer};
+use crate::ring::ShardingRequest;
 use crate::ring::{
     ClusterView, Disks, Folder, Liveness, Member, Report, ShardUse, SlotMap, Topology, View, fence,
 };
@@ -89,6 +90,7 @@ use planning::repeated::Repeated;
 use planning::reports::Reports;
 use planning::room::Room;
 use planning::schedule::Schedule;
+use planning::sharding::PauseTimer;
 use recovery::conflicts::Conflicts;
 use recovery::folder_check::FolderCheck;
 use recovery::introductions::Introductions;
@@ -122,6 +124,8 @@ pub struct Control {
     keyspaces: Repeated<KeyspaceRequest>,
     users: Repeated<UsersRequest>,
     settings: Repeated<(Epoch, Setting)>,
+    sharding: Repeated<(Epoch, ShardingRequest)>,
+    pause_timer: PauseTimer,
     /// Members that say that their folders were put back, each with the start in which it found that out.
     put_back: Repeated<(MemberId, u64)>,
     /// The members that have worked with such an old copy.
@@ -188,6 +192,8 @@ impl Control {
             keyspaces: Repeated::default(),
             users: Repeated::default(),
             settings: Repeated::default(),
+            sharding: Repeated::default(),
+            pause_timer: PauseTimer::default(),
             put_back: Repeated::default(),
             misled: Repeated::default(),
             accepted_loss: Repeated::default(),
@@ -376,6 +382,10 @@ impl Control {
             Input::Set(epoch, setting) => {
                 self.settings.note(now, (epoch, setting), |known, new| new.1.replaces(&known.1));
                 self.schedule.look_again(now);
+            }
+            Input::Sharding(epoch, request) => {
+                self.sharding.note(now, (epoch, request), |known, new| known.1 == new.1);
+                self.schedule.look_again_by(now);
             }
             Input::AcceptLoss => {
                 self.accept_loss(now);

@@ -8,6 +8,7 @@ mod route;
 mod coverage;
 mod master;
 mod picture;
+mod preflight;
 mod problems;
 mod readiness;
 mod remedy;
@@ -19,6 +20,7 @@ pub use picture::{
     RepairPicture, RequestCounts, SeenPicture, SiblingPicture, Suspicion, TreePicture, WalkStep, actor_name,
     actors, dot_text, key_picture, node_picture, suspicions,
 };
+pub use preflight::{Preflight, Tally};
 pub use problems::{
     CATCHING_UP_SECONDS, Code, Disk, Facts, Problem, Severity, Unanswering, mode_of, problems,
 };
@@ -32,6 +34,7 @@ use crate::data::{self, Reply, Request, RequestId, Shard, Standing, Work, WorkDo
 use crate::lsm;
 use crate::message::{JournalPacket, PeerMessage};
 use crate::ring::ClusterView;
+use crate::ring::ShardingRequest;
 use alloc::collections::VecDeque;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 
@@ -74,6 +77,8 @@ pub enum Input {
     AlterKeyspace(control::KeyspaceRequest),
     /// An operator changes a setting of the cluster. To be repeated likewise.
     Set(control::Setting),
+    /// An operator shards a keyspace, or takes that back. To be repeated likewise.
+    Sharding(ShardingRequest),
     /// An operator accepts that acknowledged writes may be lost. To be repeated likewise.
     AcceptLoss,
     /// See [`Shard::want_feed`].
@@ -180,6 +185,10 @@ impl Node {
             Input::Set(setting) => {
                 let epoch = self.view().map(|view| view.topology.epoch).unwrap_or_default();
                 self.control.handle(now, control::Input::Set(epoch, setting));
+            }
+            Input::Sharding(request) => {
+                let epoch = self.view().map(|view| view.topology.epoch).unwrap_or_default();
+                self.control.handle(now, control::Input::Sharding(epoch, request));
             }
             Input::AcceptLoss => self.control.handle(now, control::Input::AcceptLoss),
             Input::WantFeed => self.shards.iter_mut().for_each(|shard| shard.want_feed(now)),

@@ -194,6 +194,12 @@ impl ClusterView {
     pub fn partition_of(&self, keyspace: KeyspaceId, key: &[u8]) -> PartitionId {
         self.extension.partition_of(keyspace, key, self.topology.partition_count())
     }
+    /// The partitions in which a keyspace has keys.
+    pub fn partitions_of(&self, keyspace: KeyspaceId) -> impl Iterator<Item = PartitionId> {
+        let all = (0..self.topology.partition_count()).map(PartitionId);
+        all.filter(move |partition| !self.extension.is_hidden(keyspace, *partition))
+    }
+
     /// How long an answer of a member takes at least; 0 for one nearby.
     pub fn round_trip(&self, id: MemberId) -> Micros {
         self.round_trips

@@ -6,7 +6,7 @@
 //! ```text
 //!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
 //!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┼ [settings] ┼ [learning u8] ┼ [rest] ┤
-//!  rest:      ├ lead zones ┼ waiting moves ┼ former copies u8 ┼ [cluster ports] ┤    only behind the gate of protocol 7
+//!  rest:      ├ lead zones ┼ waiting moves ┼ former copies u8 ┼ [cluster ports] ┼ [spread u16] ┼ [sharding] ┤    only behind the gate of protocol 7
 //!  port:      ├ member u16 ┼ address ┤
 //!  waiting:   ├ partition u16 ┼ target ┼ receivers ┤
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
@@ -14,9 +14,9 @@
 
 use super::ancestry::Ancestor;
 use super::settings::Settings;
-use super::slot::partition_of_key;
+use super::sharding::Sharding;
 use super::topology::Topology;
-use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
+use crate::base::{DecodeError, Epoch, MemberId, PartitionId, Reader, Writer};
 use alloc::{string::String, vec::Vec};
 
 /// The first peer protocol whose members read an [`Extension`].
@@ -77,6 +77,11 @@ pub struct Extension {
     pub former_copies: u8,
     /// The members that have a port for cluster clients, sorted, each with its host:port.
     pub cluster_ports: Vec<(MemberId, String)>,
+    /// A bit for each keyspace that is or was single, and whose other journals may have records. It is set for good by
+    /// the first attempt to shard the keyspace.
+    pub spread: u16,
+    /// The keyspace that is being sharded.
+    pub sharding: Option<Sharding>,
 }
 
 /// A move that is put off, because some of the members that would gain the partition have no room for it. The partition's
@@ -119,20 +124,6 @@ impl Extension {
     pub fn voters_of(&self, topology: &Topology) -> Vec<MemberId> {
         if self.voters.is_empty() { topology.voters() } else { self.voters.clone() }
     }
-    /// Whether all keys of a keyspace are in one partition.
-    #[inline]
-    pub fn is_single(&self, keyspace: KeyspaceId) -> bool {
-        self.single.checked_shr(u32::from(keyspace.0)).is_some_and(|bits| bits & 1 != 0)
-    }
-    /// The partition of a key, in a cluster of `partition_count`.
-    #[inline]
-    pub fn partition_of(&self, keyspace: KeyspaceId, key: &[u8], partition_count: u16) -> PartitionId {
-        match self.is_single(keyspace) {
-            true => PartitionId(u16::from(keyspace.0) % partition_count.max(1)),
-            false => partition_of_key(key, partition_count),
-        }
-    }
-
     /// The address of a member's port for cluster clients, if it has one.
     pub fn cluster_port_of(&self, member: MemberId) -> Option<&str> {
         let at = self.cluster_ports.binary_search_by_key(&member, |(id, _)| *id).ok()?;
@@ -220,7 +211,8 @@ impl Extension {
         let has_rest = !self.lead_zones.is_empty()
             || !self.waiting.is_empty()
             || self.former_copies > 0
-            || !self.cluster_ports.is_empty();
+            || !self.cluster_ports.is_empty()
+            || self.has_sharding();
         let has_settings = self.settings != Settings::default() || self.is_learning || has_rest;
         let has_lists = has_settings || !self.voters.is_empty() || !self.ancestors.is_empty();
         if self.single != 0 || has_lists {
@@ -265,13 +257,21 @@ impl Extension {
             }
         }
         w.u8(self.former_copies);
-        if !self.cluster_ports.is_empty() {
+        if !self.cluster_ports.is_empty() || self.has_sharding() {
             w.varint(self.cluster_ports.len() as u64);
         }
         for (member, address) in &self.cluster_ports {
             w.u16(member.0);
             w.bytes(address.as_bytes());
         }
+        if self.has_sharding() {
+            w.u16(self.spread);
+        }
+        self.sharding.iter().for_each(|sharding| sharding.encode(w));
+    }
+
+    fn has_sharding(&self) -> bool {
+        self.spread != 0 || self.sharding.is_some()
     }
 
     fn decode_rest(&mut self, r: &mut Reader<'_>) -> Result<(), DecodeError> {
@@ -300,6 +300,8 @@ impl Extension {
         if !self.cluster_ports.is_sorted_by(|a, b| a.0 < b.0) {
             return Err(r.error("cluster ports in order"));
         }
+        self.spread = if r.remaining() > 0 { r.u16()? } else { 0 };
+        self.sharding = (r.remaining() > 0).then(|| Sharding::decode(r)).transpose()?;
         Ok(())
     }
 

@@ -13,6 +13,8 @@ use alloc::vec::Vec;
 pub fn is_needed(old: (&Topology, &Extension), new: (&Topology, &Extension)) -> bool {
     let (before, after) = (&old.1.settings, &new.1.settings);
     before.keyspace_events != after.keyspace_events
+        || old.1.sharding != new.1.sharding
+        || old.1.single & !new.1.single != 0
         || old.0.keyspaces.iter().any(|known| {
             before.limits_of(known.id) != after.limits_of(known.id)
                 || new.0.keyspace(known.id).is_some_and(|it| it.durability != known.durability)

@@ -2,7 +2,7 @@
 //!
 //! `ring` knows no values, no clocks and no sockets. A [`View`] carries liveness, but it is never judged here. Read
 //! `slot`, `topology` and `view` first; `claim` and `placement` then say how partitions are shared out.
-//! `placement`, `extension`, `settings`, `ancestry`, `fence`, `zones`, `disk_use`, `cluster_view` and `slot_map` are
+//! `placement`, `extension`, `settings`, `sharding`, `ancestry`, `fence`, `zones`, `disk_use`, `cluster_view` and `slot_map` are
 //! wiring between the control plane and the shards, and no part of the crate's stable interface.
 
 mod slot;
@@ -19,6 +19,7 @@ pub mod fence;
 mod placement;
 mod report;
 mod settings;
+mod sharding;
 mod slot_map;
 #[doc(hidden)]
 pub mod zones;
@@ -46,8 +47,12 @@ pub use report::Report;
 #[doc(hidden)]
 pub use settings::{CacheLimits, EvictionPolicy, Settings};
 #[doc(hidden)]
-pub use slot::is_of_slot;
+pub use sharding::{
+    Attempt, Sharding, ShardingRequest, Stage, StopReason, Transition, source_of, target_of, targets_of,
+};
 pub use slot::{SLOT_COUNT, partition_of, partition_of_key, slot_of};
+#[doc(hidden)]
+pub use slot::{SameSlot, is_of_slot};
 #[doc(hidden)]
 pub use slot_map::{ClusterNode, SlotMap};
 pub use topology::{

@@ -57,15 +57,31 @@ pub fn slot_of(key: &[u8]) -> Slot {
     Slot(crc16(hashed) % SLOT_COUNT)
 }
 
-/// Whether all these keys are of the slot of `first`. Most such keys begin with the same tag, and need no sum.
+/// Whether all these keys are of the slot of `first`.
 pub fn is_of_slot<K: AsRef<[u8]>>(mut keys: impl Iterator<Item = K>, first: &[u8]) -> bool {
-    let (mut head, mut slot) = (None, None);
-    keys.all(|key| {
-        let key = key.as_ref();
-        key == first
-            || head.get_or_insert_with(|| through_tag(first)).is_some_and(|head| key.starts_with(head))
-            || slot_of(key) == *slot.get_or_insert_with(|| slot_of(first))
-    })
+    let mut slot = SameSlot::default();
+    keys.all(|key| slot.holds(first, key.as_ref()))
+}
+
+/// Compares keys with the slot of one first key. Most such keys begin with the same tag, and need no sum.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct SameSlot {
+    /// The length of the first key through its hash tag, or 0 if it has none.
+    head_bytes: Option<usize>,
+    slot: Option<Slot>,
+}
+
+impl SameSlot {
+    /// Whether a key is of the slot of `first`, which has to be the same in all calls.
+    #[inline]
+    pub fn holds(&mut self, first: &[u8], key: &[u8]) -> bool {
+        if key == first {
+            return true;
+        }
+        let head_bytes = *self.head_bytes.get_or_insert_with(|| through_tag(first).map_or(0, <[u8]>::len));
+        (head_bytes > 0 && key.starts_with(&first[..head_bytes]))
+            || slot_of(key) == *self.slot.get_or_insert_with(|| slot_of(first))
+    }
 }
 
 /// Returns a key up to the brace that closes its hash tag.

@@ -9,8 +9,10 @@
 //! to a member that has its own epoch or a later one. So within an epoch each hop leads to an owner further ahead.
 
 use super::cluster_view::ClusterView;
+use super::sharding::{source_of, target_of};
 use super::slot::partition_of;
 use super::topology::PartitionState;
+use crate::base::KeyspaceId;
 use crate::base::{MemberId, PartitionId, Slot};
 use alloc::{collections::VecDeque, format, sync::Arc, vec::Vec};
 
@@ -37,7 +39,7 @@ pub struct SlotMap {
     /// By partition.
     masters: Vec<Master>,
     is_drained: bool,
-    /// The partitions of which this node is the master, sorted. The present set comes first, then the earlier ones.
+    /// The partitions with keys of which this node is the master, sorted. The present set comes first, then the earlier ones.
     history: VecDeque<Arc<[PartitionId]>>,
     generation: u64,
 }
@@ -76,10 +78,17 @@ impl SlotMap {
                 is_redirected,
             }
         };
-        let masters: Vec<Master> = states.iter().enumerate().map(master).collect();
+        // A database 0 that was single has no keys in its former partition.
+        let is_hidden =
+            |id: &PartitionId| view.extension.was_single(KeyspaceId(0)) && *id == source_of(KeyspaceId(0));
+        let mut masters: Vec<Master> = states.iter().enumerate().map(master).collect();
+        for id in (0..masters.len() as u16).map(PartitionId).filter(is_hidden) {
+            masters[usize::from(id.0)] = masters[usize::from(target_of(KeyspaceId(0), id).0)];
+        }
 
         let is_own = |id: &PartitionId| nodes[usize::from(masters[usize::from(id.0)].node)].member == view.me;
-        let own: Arc<[PartitionId]> = (0..masters.len() as u16).map(PartitionId).filter(is_own).collect();
+        let own: Arc<[PartitionId]> =
+            (0..masters.len() as u16).map(PartitionId).filter(|id| is_own(id) && !is_hidden(id)).collect();
         let (mut history, mut generation) =
             before.map_or((VecDeque::new(), random), |map| (map.history.clone(), map.generation));
         if history.front() != Some(&own) {

@@ -12,6 +12,7 @@ mod command;
 mod commands;
 mod content;
 mod decimal;
+mod difference;
 mod draft;
 mod expiry;
 mod layout;
@@ -31,6 +32,7 @@ pub use commands::{
 };
 pub use content::Content;
 pub use decimal::Decimal;
+pub use difference::{Cause, Difference};
 pub use draft::{Draft, Eviction, Flushing, NoRecords, Quota, Records, Stop, Sweeping, Time};
 pub use expiry::Expiry;
 use layout::element_key;

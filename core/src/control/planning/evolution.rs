@@ -23,10 +23,12 @@ use super::newcomers::call_off;
 use super::reports::{Reports, Subject};
 use super::safeguards::extend;
 use super::setting::Setting;
+use super::sharding;
 use super::users::UsersRequest;
 use super::waiting::{self, RoomRequest, Wish};
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId, Sabotage};
 use crate::message::JoinRequest;
+use crate::ring::ShardingRequest;
 use crate::ring::{Extension, Former, Member, PartitionState, Topology, fence};
 use alloc::vec::Vec;
 
@@ -47,6 +49,8 @@ pub(crate) struct Requests<'a> {
     pub users: &'a [UsersRequest],
     /// What they ask of the whole cluster.
     pub settings: &'a [Setting],
+    /// What they, this node's copier or its own timer ask of the keyspace that is being sharded.
+    pub sharding: &'a [ShardingRequest],
     /// What this node asks of the moves to it, because of its disk.
     pub room: Option<&'a RoomRequest>,
     /// What shards have said.
@@ -213,6 +217,7 @@ impl Requests<'_> {
     pub(super) fn can_alter_keyspace(&self, topology: &Topology, request: &KeyspaceRequest) -> bool {
         !request.is_done(topology, self.extension)
             && request.obstacle(topology, |id| self.is_down(id)).is_none()
+            && request.sharding_obstacle(self.extension).is_none()
     }
     /// Whether a member that was away is back and knows what has become of it.
     fn is_back(&self, topology: &Topology, member: &Member) -> bool {
@@ -278,6 +283,7 @@ pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
         || requests.users.iter().any(|request| request.is_open(topology))
         || requests.settings.iter().any(|setting| setting.is_open(requests.extension))
         || requests.changes_extension(topology)
+        || sharding::is_due(topology, requests)
         || learners::can_promote(topology, requests)
         || requests.raise.is_some()
     {
@@ -331,6 +337,7 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
         setting.apply(&mut extension);
     }
     extension.cluster_ports.retain(|(id, _)| next.member(*id).is_some());
+    sharding::decide(&next, &mut extension, topology, requests, is_accepted);
     if fence::is_needed((topology, requests.extension), (&next, &extension)) {
         next.partitions.iter_mut().for_each(|state| state.since = next.epoch);
     }
@@ -537,6 +544,7 @@ mod tests {
                 keyspaces: &[],
                 users: &[],
                 settings: &[],
+                sharding: &[],
                 room: None,
                 reports: &Reports::default(),
                 adopted: &adopted,

@@ -4,8 +4,10 @@
 //! keyspace or without a deleted user. It keeps its old topology when it changes over, proposes those settings, and
 //! serves no data until they are decided.
 
+use super::sharding::after_recovery;
 use crate::base::Reader;
 use crate::control::consensus::decided::ancestry;
+use crate::ring::Sharding;
 use crate::ring::{Ancestry, Extension, Keyspace, Settings, Topology};
 use alloc::vec::Vec;
 
@@ -17,6 +19,9 @@ pub(crate) struct Inheritance {
     pub users: Vec<u8>,
     /// See [`Extension::single`].
     pub single: u16,
+    /// See [`Extension::spread`].
+    pub spread: u16,
+    pub sharding: Option<Sharding>,
     pub settings: Settings,
     /// The founder may have missed a raise, on which these settings and this node's journals rely.
     pub protocol: u16,
@@ -32,6 +37,8 @@ impl Inheritance {
             keyspaces: topology.keyspaces,
             users: topology.users,
             single: extension.single,
+            spread: extension.spread,
+            sharding: after_recovery(extension.sharding),
             settings: extension.settings,
             protocol: extension.protocol,
         })

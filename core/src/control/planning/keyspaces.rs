@@ -71,6 +71,15 @@ impl KeyspaceRequest {
         };
         departure::obstacle(why)
     }
+    /// The copier relies on the durability of its keyspace.
+    pub(super) fn sharding_obstacle(&self, extension: &Extension) -> Option<Obstacle> {
+        extension.stage_of(self.keyspace.id)?.attempt()?;
+        let id = self.keyspace.id.0;
+        departure::obstacle(format!(
+            "keyspace {id} is being sharded: wait for that, or run `kvorum keyspace shard {id} --cancel`"
+        ))
+    }
+
     fn passing_obstacle(&self, topology: &Topology, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
         // What moves is merged from as many owners as the old settings need.
         if topology.partitions.iter().any(|state| !state.next.is_empty()) {
@@ -101,7 +110,7 @@ impl KeyspaceRequest {
         if self.is_done(&view.topology, &view.extension) {
             return Ok(());
         }
-        match self.obstacle(&view.topology, is_down) {
+        match self.sharding_obstacle(&view.extension).or_else(|| self.obstacle(&view.topology, is_down)) {
             Some(lasting) if !lasting.is_passing => Err(lasting),
             passing => departure::voters_obstacle(view, is_down).or(passing).map_or(Ok(()), Err),
         }

@@ -6,6 +6,7 @@
 //!   `forecast` says how full their disks would be.
 //! - `refill` says when a member's data is given up without an operator: after `--away-max`, or after damage.
 //! - `assignment`, `keyspaces`, `setting` and `users` are requests of operators, which `repeated` keeps.
+//! - `sharding` takes a single keyspace through the stages of its sharding.
 //! - `reports` keeps what shards say, and `protocol_gate` whether all members speak the newest protocol.
 //! - `moves` turns a claim into moves. `room` knows the members' disks, `disk_news` says when they are told of this one, and
 //!   `waiting` puts off the moves that do not fit.
@@ -35,6 +36,7 @@ pub mod room;
 pub mod safeguards;
 pub mod schedule;
 pub mod setting;
+pub mod sharding;
 pub mod users;
 pub mod voter_list;
 pub mod waiting;

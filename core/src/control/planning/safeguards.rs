@@ -88,6 +88,7 @@ pub(super) fn extend(
     if let Some(inheritance) = requests.inheritance {
         extension.protocol = extension.protocol.max(inheritance.protocol);
         extension.single = inheritance.single;
+        (extension.spread, extension.sharding) = (inheritance.spread, inheritance.sharding);
         extension.settings.clone_from(&inheritance.settings);
         next.keyspaces.clone_from(&inheritance.keyspaces);
         next.users.clone_from(&inheritance.users);

@@ -11,6 +11,7 @@ use crate::control::consensus::decided::{Current, encoded, hash_of};
 use crate::control::durable_state::{SLOT_STARTS, SLOT_TOPOLOGY};
 use crate::control::planning::protocol_gate::PROTOCOL;
 use crate::control::planning::safeguards::all_misled;
+use crate::control::planning::sharding::after_recovery;
 use crate::ring::{Extension, Member, PartitionState, PutBack, Topology};
 use alloc::{string::String, vec, vec::Vec};
 use bytes::Bytes;
@@ -137,6 +138,8 @@ pub(crate) fn found(
     let mut extension = Extension {
         protocol: before.protocol.max(PROTOCOL),
         single: before.single,
+        spread: before.spread,
+        sharding: after_recovery(before.sharding),
         settings: before.settings.clone(),
         lead_zones: before.lead_zones.clone(),
         ..Extension::default()
