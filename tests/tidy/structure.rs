@@ -15,13 +15,14 @@ const FOLDERS: &[Folder] = &[
     .routers("decision"),
     Folder::new(
         "core/src/data",
-        "catch_up client throttle kept io pending timers timing store transport context calls blocked \
-         inspect gate available journal registers scan replica repair gc parts shard",
+        "catch_up client relay throttle kept io pending timers timing store transport context calls blocked \
+         inspect gate available journal registers scan replica repair gc copier parts shard",
     ),
+    Folder::new("core/src/data/copier", AS_DECLARED),
     Folder::new("core/src/data/transport", "disk peers contact heartbeat window chunks"),
     Folder::new(
         "core/src/data/journal",
-        "paxos schedule clock caller responder upkeep execute inbox client reads migrate waiters feed parts",
+        "paxos schedule clock caller responder upkeep execute inbox client rerouting reads migrate waiters feed parts",
     ),
     Folder::new(
         "core/src/data/journal/paxos",

@@ -9,8 +9,10 @@ use super::overlay::{Merge, Overlay};
 use super::protocol::{Answer, JournalQuery, Query, WRONG_ANSWER};
 use crate::base::{MemberId, Micros, Order};
 use crate::data::JournalId;
+use crate::message::Summary;
 use crate::message::{JournalPage, Step, StepId};
 use crate::ring::Member;
+use crate::value::Phase;
 use crate::value::{BEHIND_ELEMENTS, Span};
 use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
@@ -30,6 +32,8 @@ pub enum Halt {
     Unanswered(String),
     /// It has been begun again too often.
     StepsNotKept,
+    /// It is the source of a keyspace that has been sharded, and its records are gone.
+    Retired,
     /// No owner could send a page that gets further.
     Stuck,
 }
@@ -236,7 +240,16 @@ impl JournalCopy {
     /// Takes the answer to that request. `Ok(false)` if this owner has dropped the steps, or does not have them yet.
     fn on_page(&mut self, page: Option<JournalPage>, through: u64, out: &mut Outputs) -> Result<bool, Halt> {
         let wants_records = self.request().is_some_and(|(_, cursor)| cursor.is_some());
+        let is_retired = |summary: &Summary| summary.totals.phase == Phase::Retired;
         match page {
+            Some(JournalPage::Steps(steps))
+                if steps
+                    .iter()
+                    .any(|step| step.id.index <= self.needs.index && is_retired(&step.summary)) =>
+            {
+                Err(Halt::Retired)
+            }
+            Some(JournalPage::Records { summary, .. }) if is_retired(&summary) => Err(Halt::Retired),
             Some(JournalPage::Steps(steps)) if !wants_records => Ok(self.follow(&steps, out)),
             Some(JournalPage::Records { first, summary, last, records, next }) if wants_records => {
                 if first.index < through || !summary.is_imported {

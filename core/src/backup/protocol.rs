@@ -103,6 +103,8 @@ pub struct Survey {
     pub topology: Topology,
     /// See [`crate::ring::Extension::single`].
     pub single: u16,
+    /// A bit for each keyspace that [was single](crate::ring::Extension::was_single).
+    pub spread: u16,
     /// The settings of that topology.
     pub settings: Settings,
     /// Partitions that may lack acknowledged writes.
@@ -176,7 +178,7 @@ impl Survey {
         }
         self.topology.encode(w.0);
         // A released command refuses the longer answer. It would call its backup complete.
-        let has_settings = self.settings != Settings::default();
+        let has_settings = self.settings != Settings::default() || self.spread != 0;
         let has_lists = has_settings || !self.at_risk.is_empty() || !self.lost.is_empty();
         if self.single != 0 || has_lists {
             w.u16(self.single);
@@ -187,7 +189,10 @@ impl Survey {
             w.varint(self.lost.len() as u64);
             self.lost.iter().for_each(|member| w.u16(member.0));
         }
-        if has_settings {
+        if self.spread != 0 {
+            self.settings.encode_whole(w);
+            w.u16(self.spread);
+        } else if has_settings {
             self.settings.encode(w);
         }
     }
@@ -210,7 +215,8 @@ impl Survey {
             }
         }
         let settings = if r.remaining() > 0 { Settings::decode(r)? } else { Settings::default() };
-        Ok(Survey { store, now_ms, hinted, topology, single, settings, at_risk, lost })
+        let spread = if r.remaining() > 0 { r.u16()? } else { 0 };
+        Ok(Survey { store, now_ms, hinted, topology, single, spread, settings, at_risk, lost })
     }
 }
 

@@ -119,6 +119,7 @@ impl Responder {
             hinted: Vec::new(),
             topology: (*view.topology).clone(),
             single: view.extension.single,
+            spread: view.extension.spread & !view.extension.single,
             settings: view.extension.settings.clone(),
             at_risk: source.at_risk().map_err(refused)?,
             lost: lost_members(&view),

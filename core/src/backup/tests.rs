@@ -59,6 +59,7 @@ impl Scripted {
         let range = BackupRange { partition: PartitionId(0), hints_for: Some(MemberId(0)) };
         Ok(Survey {
             store,
+            spread: 0,
             now_ms: 0,
             hinted: Vec::from_iter((store == 3).then_some(range)),
             topology,

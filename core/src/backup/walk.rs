@@ -6,6 +6,7 @@ use super::io::{Entry, Failure, Header, Output, Outputs, Progress, Record, Summa
 use super::journal::{Halt, JournalReader};
 use super::overlay::{Merge, Merged};
 use super::pages::Pages;
+use super::protocol::Survey;
 use super::protocol::{Answer, Cursor};
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId, ShardIndex, VecMap, VecSet};
 use crate::data::{BackupKey, JournalBackup, JournalId};
@@ -34,6 +35,8 @@ pub struct Walk {
     began_ms: u64,
     /// The keyspaces as they were at the beginning.
     keyspaces: Vec<Keyspace>,
+    /// Where their keys lay then.
+    extension: Extension,
     change_bytes_max: usize,
     summary: Summary,
     /// For each group of partitions: the latest time through which it is known to be garbage-collected.
@@ -68,13 +71,14 @@ impl Walk {
         for partition in (0..topology.partition_count()).map(PartitionId) {
             cluster.check_enough(&keyspaces, partition).map_err(Failure::Unavailable)?;
         }
-        let (single, settings) = (cluster.newest.single, cluster.newest.settings.clone());
-        let extension = Extension { single, settings, ..Extension::default() };
-        out.push_back(Output::Begin(Box::new(Header { began_ms, topology, extension })));
+        let Survey { single, spread, ref settings, .. } = *cluster.newest;
+        let extension = Extension { single, spread, settings: settings.clone(), ..Extension::default() };
+        out.push_back(Output::Begin(Box::new(Header { began_ms, topology, extension: extension.clone() })));
         Ok(Walk {
             cluster,
             began_ms,
             keyspaces,
+            extension,
             change_bytes_max,
             summary: Summary::default(),
             collected_through: Default::default(),
@@ -207,8 +211,11 @@ impl Walk {
         if next < Cursor::END {
             return self.ask_for_pages(out);
         }
-        let is_known = |id: &KeyspaceId| self.keyspaces.iter().any(|known| known.id == *id);
-        self.unread = self.journals.keys().rev().copied().filter(is_known).collect();
+        let has_keys = |id: &KeyspaceId| {
+            self.keyspaces.iter().any(|known| known.id == *id)
+                && !self.extension.is_hidden(*id, self.partition)
+        };
+        self.unread = self.journals.keys().rev().copied().filter(has_keys).collect();
         self.next_journal(now, out)
     }
 
@@ -326,6 +333,10 @@ fn stop_for(id: JournalId, halt: Halt) -> Stop {
         Halt::StepsNotKept => {
             let why =
                 "its owners do not keep the steps that are decided while it is read; are their disks low?";
+            Failure::Unavailable(about(id, why)).into()
+        }
+        Halt::Retired => {
+            let why = "the keyspace has been sharded during the backup: run the command again";
             Failure::Unavailable(about(id, why)).into()
         }
         Halt::Stuck => Failure::Unreadable(about(id, "too many long keys have the same hash")).into(),

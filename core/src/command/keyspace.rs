@@ -6,13 +6,17 @@
 
 use super::args::Args;
 use super::cluster_client::slot_map_of;
+use super::difference;
 use super::error::{CommandError, err, integer, is, no_member, syntax};
 use super::mode_advice::NO_DATABASE;
 use super::route::Route;
 use super::scope::Caller;
+use super::scope::Scope;
 use super::task::{Fallback, Flush, OneStep, RandomWalk, ScanWalk, SlotKeys, Task, TaskKind, Walk};
 use crate::base::{KeyspaceId, PartitionId, Slot};
+use crate::ring::source_of;
 use crate::ring::{ClusterView, SLOT_COUNT, SlotMap, partition_of};
+use crate::value::Cause;
 use crate::value::{Call, Definition, Kind, place_of};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -79,20 +83,20 @@ pub fn route_all_keys(
     let keyspace = caller.keyspace;
     let map = caller.is_cluster_client.then(|| slot_map_of(view, keyspace)).transpose()?;
     let view = view.ok_or_else(no_member)?;
-    let (partitions, is_single) = (|| partitions_of(view, keyspace, map), view.extension.is_single(keyspace));
+    let (partitions, is_atomic) = (|| partitions_of(view, keyspace, map), view.extension.is_atomic(keyspace));
     let (walk, call) = match command {
         AllKeys::Scan => (scan(args, view, keyspace, map)?, None),
         AllKeys::DbSize => {
-            let call = is_single.then(|| Call::of(".dbsize", &[]));
+            let call = is_atomic.then(|| Call::of(".dbsize", &[]));
             (TaskKind::Count { partitions: partitions().into_iter(), sum: 0 }, call)
         }
         AllKeys::Keys => {
             let (walk, pattern) = (Walk::new(partitions()), Bytes::copy_from_slice(args.get(1)));
-            let call = is_single.then(|| Call::of(".fewkeys", &[&pattern]));
+            let call = is_atomic.then(|| Call::of(".fewkeys", &[&pattern]));
             (TaskKind::Keys { walk, pattern, found: Vec::new(), bytes: 0 }, call)
         }
         AllKeys::RandomKey(dice) => {
-            let call = is_single.then(|| Call::of(".randomkey", &[&dice.to_le_bytes()]));
+            let call = is_atomic.then(|| Call::of(".randomkey", &[&dice.to_le_bytes()]));
             (TaskKind::Random(RandomWalk::new(partitions(), dice)), call)
         }
         AllKeys::InSlot => (in_slot(args, view, keyspace, map)?, None),
@@ -112,8 +116,8 @@ pub fn route_all_keys(
 fn partitions_of(view: &ClusterView, keyspace: KeyspaceId, map: Option<&SlotMap>) -> Vec<u16> {
     match map {
         Some(map) => map.own().iter().map(|partition| partition.0).collect(),
-        None if view.extension.is_single(keyspace) => [view.partition_of(keyspace, b"").0].into(),
-        None => (0..view.topology.partition_count()).collect(),
+        None if view.extension.is_single(keyspace) => [source_of(keyspace).0].into(),
+        None => view.partitions_of(keyspace).map(|partition| partition.0).collect(),
     }
 }
 
@@ -128,18 +132,24 @@ fn flush(
     if args.len() > 2 || (args.len() == 2 && !is(option, "async") && !is(option, "sync")) {
         return Err(syntax());
     }
-    if only.is_some_and(|keyspace| view.extension.is_single(keyspace)) {
-        return Ok(Task::of_step(OneStep::of(Call::of(".flush", &[]).into())));
+    let difference = |command| Some(difference::of_all_keys(Cause::AllKeys, command));
+    if let Some(keyspace) = only.filter(|keyspace| view.extension.is_atomic(*keyspace)) {
+        let walks = alloc::vec![(keyspace, Walk::with_expired([source_of(keyspace).0]))];
+        let walk = Fallback::if_sharded(|| Some(Task::boxed(TaskKind::Flush(Flush::new(Vec::new(), walks)))));
+        let step = Task::of_step(OneStep::of(Call::of(".flush", &[]).into())).or_else(walk);
+        return Ok(step.with_difference(Scope::Keyspace, || difference("flushdb")));
     }
     let (mut steps, mut walks) = (Vec::new(), Vec::new());
     let all = view.topology.keyspaces.iter().rev().map(|it| it.id).filter(|_| only.is_none());
     for keyspace in all.chain(only) {
-        match view.extension.is_single(keyspace) {
+        match view.extension.is_atomic(keyspace) {
             true => steps.push(keyspace),
             false => walks.push((keyspace, Walk::with_expired(partitions_of(view, keyspace, map)))),
         }
     }
-    Ok(Task::boxed(TaskKind::Flush(Flush::new(steps, walks))))
+    let scope = if steps.is_empty() { Scope::Slot } else { Scope::Keyspace };
+    Ok(Task::boxed(TaskKind::Flush(Flush::new(steps, walks)))
+        .with_difference(scope, || difference("flushall")))
 }
 
 fn scan(
@@ -173,12 +183,11 @@ fn scan(
             return Err(syntax());
         }
     }
-    let mut walk = ScanWalk::new(at, partition_count, count.min(10_000) as u32);
-    if let Some((partitions, tag)) = among {
-        walk = walk.among(partitions, tag);
-    } else if view.extension.is_single(keyspace) {
-        walk = walk.within(view.partition_of(keyspace, b""));
-    }
+    let walk = ScanWalk::new(at, partition_count, count.min(10_000) as u32);
+    let walk = match among {
+        Some((partitions, tag)) => walk.among(partitions, tag),
+        None => walk.within(view, keyspace),
+    };
     Ok(TaskKind::Scan { walk, pattern, kind, found: Vec::new() })
 }
 
@@ -214,10 +223,7 @@ fn in_slot(
         Some(..0) => return Err(invalid()),
         count => count.map(|count| usize::try_from(count).unwrap_or(usize::MAX)),
     };
-    let partition = match view.extension.is_single(keyspace) {
-        true => view.partition_of(keyspace, b""),
-        false => partition_of(slot, view.topology.partition_count()),
-    };
+    let partition = view.extension.holder_of(keyspace, partition_of(slot, view.topology.partition_count()));
     let walk = Walk::new(map.is_none_or(|map| map.is_own(partition)).then_some(partition.0));
     Ok(TaskKind::SlotKeys(SlotKeys::new(walk, slot, wanted)))
 }

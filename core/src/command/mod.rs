@@ -15,6 +15,7 @@ mod error;
 mod mode_advice;
 
 mod answer;
+pub mod difference;
 mod publication;
 mod queue;
 mod scope;

@@ -2,10 +2,12 @@
 
 use super::answer::WatchedVersion;
 use super::args::{Args, OwnedArgs};
+use super::difference;
 use super::error::{CommandError, err};
 use crate::base::{KeyspaceId, Slot, Writer};
 use crate::ring::slot_of;
 use crate::value::Call;
+use crate::value::Difference;
 use alloc::{boxed::Box, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 
@@ -73,6 +75,8 @@ pub struct Calls {
     pub count: usize,
     /// Whether all are basic commands, which can run key by key.
     pub are_basic: bool,
+    /// The first of them that a sharded keyspace would refuse.
+    pub refused: Option<Difference>,
     /// Of [`Call::encode`].
     pub bytes: Vec<u8>,
 }
@@ -84,6 +88,9 @@ impl Calls {
             self.keys.extend(call.keys().find(|key| slot_of(key) != slot).cloned());
         }
         (self.count, self.are_basic) = (self.count + 1, self.are_basic && call.definition.is_basic);
+        if self.keys.len() > 1 && self.refused.is_none() {
+            self.refused = difference::of_call(call).filter(|it| it.cause.is_refusal());
+        }
         call.encode(&mut Writer(&mut self.bytes));
     }
 }
@@ -117,7 +124,13 @@ impl Queue {
             && call.value_bytes() <= PACKED_ARGUMENT_BYTES_MAX
         {
             if !matches!(self.commands.last(), Some(Queued::Calls(_))) {
-                let calls = Calls { keys: vec![key.clone()], count: 0, are_basic: true, bytes: Vec::new() };
+                let calls = Calls {
+                    keys: vec![key.clone()],
+                    count: 0,
+                    are_basic: true,
+                    refused: None,
+                    bytes: Vec::new(),
+                };
                 self.commands.push(Queued::Calls(Box::new(calls)));
                 self.held_bytes += 2 * COMMAND_BYTES;
             }

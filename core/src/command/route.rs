@@ -5,6 +5,7 @@
 
 use super::answer::{Answer, SiblingsOf};
 use super::args::Args;
+use super::difference;
 use super::error::{CommandError, err, wrong_arity};
 use super::scope::{Caller, Scope, needs_strong};
 use super::task::{Blocking, Fallback, KeyByKey, OneStep, Rename, Task, TaskKind};
@@ -89,11 +90,10 @@ pub fn route(call: Arc<Call>, may_wait: bool, caller: Caller) -> Result<Route, C
             }
             let is_one_step = checked.is_ok();
             let waiting = waiting.map(|it| if may_wait { it } else { it.at_once() });
-            Ok(Route::Run(match waiting {
+            let difference = (scope == Scope::Keyspace).then(|| difference::of_call(&call)).flatten();
+            let task = match waiting {
                 Some(waiting) if waiting.timeout_ms != Some(0) || !is_one_step => {
-                    // Only a pop can go through its keys one at a time.
-                    if call.effect != Effect::Takes || waiting.key_count < key_count || call.group().is_some()
-                    {
+                    if !call.pops_key_by_key(waiting.key_count) {
                         checked?;
                     }
                     let blocking = Blocking::new(call, waiting, is_one_step, caller.client)?;
@@ -102,7 +102,8 @@ pub fn route(call: Arc<Call>, may_wait: bool, caller: Caller) -> Result<Route, C
                 _ if caller.is_cluster_client => checked.map(|()| step_of(call))?,
                 _ if is_one_step => step_or_parts(call),
                 _ => in_parts(&call, true).map_or_else(|| checked.map(|()| step_of(call)), Ok)?,
-            }))
+            };
+            Ok(Route::Run(task.with_difference(scope, || difference)))
         }
     }
 }

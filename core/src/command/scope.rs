@@ -46,7 +46,7 @@ impl Scope {
         match view {
             None if id == Keyspace::STRONG => Scope::Slot,
             Some(view) if view.topology.keyspace(id).is_some_and(|it| it.mode == Mode::Strong) => {
-                if view.extension.is_single(id) { Scope::Keyspace } else { Scope::Slot }
+                if view.extension.is_atomic(id) { Scope::Keyspace } else { Scope::Slot }
             }
             _ => Scope::Nothing,
         }

@@ -22,11 +22,14 @@ pub use walk::{RandomWalk, ScanWalk, Walk};
 
 use super::answer::{Answer, LISTED_KEY_BYTES, Moment, is_unacknowledged, refusal_message, refuse};
 use super::matching::{Matching, TOO_COSTLY, TooCostly};
+use super::scope::Scope;
 use crate::base::{KeyspaceId, PartitionId};
 use crate::command::publication::Publication;
 use crate::command::reply::Replies;
 use crate::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
 use crate::ring::ClusterView;
+use crate::ring::targets_of;
+use crate::value::Difference;
 use crate::value::{Command, Kind, Transaction};
 use crate::version::Sibling;
 use alloc::{boxed::Box, format, string::ToString, vec, vec::Vec};
@@ -61,14 +64,29 @@ pub struct Task {
     has_failed: bool,
     /// One of its writes is done, so a refusal of another must not say that nothing was done.
     has_written: bool,
+    /// What sharding would change of it, until its connection has counted that.
+    pub(super) difference: Option<Box<Difference>>,
 }
 
-/// Makes the task that takes the place of a step that is too large or too long.
-pub(super) struct Fallback(Box<dyn FnOnce() -> Option<Box<Task>> + Send>);
+/// Makes the task that takes the place of a step that is too large or too long, or whose keyspace has been sharded.
+pub(super) struct Fallback {
+    make: Box<dyn FnOnce() -> Option<Box<Task>> + Send>,
+    is_for_limits: bool,
+}
 
 impl Fallback {
     pub(super) fn new(make: impl FnOnce() -> Option<Box<Task>> + Send + 'static) -> Fallback {
-        Fallback(Box::new(make))
+        Fallback { make: Box::new(make), is_for_limits: true }
+    }
+
+    /// The same for a step that is refused for a limit rather than done in parts.
+    pub(super) fn if_sharded(make: impl FnOnce() -> Option<Box<Task>> + Send + 'static) -> Fallback {
+        Fallback { is_for_limits: false, ..Fallback::new(make) }
+    }
+
+    fn is_for(&self, refusal: &Refusal) -> bool {
+        let is_limit = matches!(refusal, Refusal::StepTooLarge | Refusal::TooLong(_));
+        *refusal == Refusal::CrossSlot || (is_limit && self.is_for_limits)
     }
 }
 
@@ -166,6 +184,7 @@ impl Task {
             is_subscribing: false,
             has_failed: false,
             has_written: false,
+            difference: None,
         }
     }
     /// Whether the cluster has failed to acknowledge one of its requests.
@@ -187,7 +206,20 @@ impl Task {
 
     /// Whether anything is done instead if it is refused for a limit.
     pub(super) fn has_fallback(&self) -> bool {
-        self.fallback.is_some()
+        self.fallback.as_ref().is_some_and(|fallback| fallback.is_for_limits)
+    }
+
+    /// The same, with what sharding would change of it. That is looked for only if all its keys can change in one step.
+    #[inline]
+    pub fn with_difference(
+        mut self: Box<Task>,
+        scope: Scope,
+        find: impl FnOnce() -> Option<Difference>,
+    ) -> Box<Task> {
+        if scope == Scope::Keyspace {
+            self.difference = find().map(Box::new);
+        }
+        self
     }
 
     /// Whether it must replace nothing that is written after its client has gone. `FLUSHDB` deletes whatever it finds.
@@ -438,9 +470,8 @@ impl Task {
         }
         if let TaskKind::Step(step) = &mut self.kind {
             let Err(refusal) = step.on_reply(reply, moment) else { return };
-            let fallback =
-                self.fallback.take_if(|_| matches!(refusal, Refusal::StepTooLarge | Refusal::TooLong(_)));
-            return match fallback.and_then(|fallback| fallback.0()) {
+            let fallback = self.fallback.take_if(|fallback| fallback.is_for(&refusal));
+            return match fallback.and_then(|fallback| (fallback.make)()) {
                 Some(fallback) => {
                     *self = Task { keyspace: self.keyspace, is_subscribing: self.is_subscribing, ..*fallback }
                 }
@@ -453,6 +484,9 @@ impl Task {
         };
         let reply = match reply {
             None => return,
+            Some(Reply::Refused(Refusal::Sharded(partition_count))) => {
+                return self.begin_again(partition_count);
+            }
             Some(Reply::Refused(refusal)) => return self.refuse(refusal),
             Some(reply) => reply,
         };
@@ -529,6 +563,26 @@ impl Task {
             TaskKind::Flush(_) => self.has_written = true,
         }
     }
+    /// The keyspace of a walk over its source has been sharded, so the walk begins again in the targets.
+    fn begin_again(&mut self, partition_count: u16) {
+        let keyspace = self.keyspace;
+        let targets = || targets_of(keyspace, partition_count).map(|partition| partition.0);
+        self.listed_bytes = 0;
+        match &mut self.kind {
+            TaskKind::Scan { walk, found, .. } => match walk.begin_again(keyspace, partition_count) {
+                true => found.clear(),
+                false => self.refuse(Refusal::Sharded(partition_count)),
+            },
+            TaskKind::Keys { walk, found, bytes, .. } => {
+                (*walk, *found, *bytes) = (Walk::new(targets()), Vec::new(), 0)
+            }
+            TaskKind::Random(walk) => walk.begin_again(targets()),
+            TaskKind::SlotKeys(keys) => keys.begin_again(keyspace, partition_count),
+            TaskKind::Count { partitions, .. } => *partitions = Vec::from_iter(targets()).into_iter(),
+            _ => self.refuse(Refusal::Sharded(partition_count)),
+        }
+    }
+
     /// The first refusal is the answer, but "outcome unknown" outranks "not done": parts may have been done.
     pub(super) fn refuse(&mut self, refusal: Refusal) {
         let in_doubt = refusal.is_in_doubt();

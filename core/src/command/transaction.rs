@@ -11,6 +11,7 @@
 use super::answer::WatchedVersion;
 use super::args::Args;
 use super::cluster_client::CROSS_SLOT;
+use super::difference;
 use super::error::{CommandError, err, integer};
 use super::keyspace::listing_call;
 use super::queue::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Watched};
@@ -20,8 +21,10 @@ use super::scope::{Caller, Scope};
 use super::task::{Batch, Fallback, OneStep, Part, Shape, Step, Task, TaskKind};
 use crate::base::{KeyspaceId, Slot};
 use crate::data::Op;
+use crate::ring::SameSlot;
 use crate::ring::slot_of;
 use crate::value::{Call, Command, Packed};
+use crate::value::{Cause, Difference};
 use alloc::{boxed::Box, format, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -203,7 +206,11 @@ impl Multi {
             asked.push(self.watched[at].clone());
         }
         let calls: Vec<Command> = asked.iter().map(|it| Call::of(".version", &[&it.key]).into()).collect();
-        Ok(Route::Run(Task::of_step(OneStep::new(calls, Vec::new(), Shape::Watch(asked)))))
+        let task = Task::of_step(OneStep::new(calls, Vec::new(), Shape::Watch(asked)));
+        let keys = self.watched.iter().map(|watched| &watched.key[..]);
+        Ok(Route::Run(
+            task.with_difference(caller.scope, || difference::of_keys(Cause::CrossSlot, "watch", keys)),
+        ))
     }
 }
 
@@ -220,8 +227,11 @@ impl Due {
         let command = match queued {
             Queued::Call(call) => return Ok(Due::Call(call)),
             Queued::Calls(mut calls) => {
-                let packed =
-                    Packed { key: calls.keys[0].clone(), bytes: core::mem::take(&mut calls.bytes).into() };
+                let packed = Packed {
+                    key: calls.keys[0].clone(),
+                    other_key: calls.keys.get(1).cloned(),
+                    bytes: core::mem::take(&mut calls.bytes).into(),
+                };
                 return Ok(Due::Calls(calls, packed));
             }
             Queued::Encoded(encoded) => return Ok(Due::Planned(Step::Encoded(encoded))),
@@ -241,6 +251,29 @@ impl Due {
             Due::Planned(step) => step.keys(),
         }
     }
+    /// The first of its keys of which `is_it` holds.
+    fn find_key<'d>(&'d self, is_it: &mut impl FnMut(&'d Bytes) -> bool) -> Option<&'d Bytes> {
+        match self {
+            Due::Call(call) => call.keys().find(|key| is_it(key)),
+            Due::Calls(calls, _) => calls.keys.iter().find(|key| is_it(key)),
+            Due::Planned(Step::Run(task)) => task.only_command()?.keys().find(|key| is_it(key)),
+            Due::Planned(Step::Ask(op, _)) => op.key().filter(|key| is_it(key)),
+            Due::Planned(_) => None,
+        }
+    }
+
+    /// Whether a command that asks is one like `KEYS` or `FLUSHDB`.
+    fn is_about_all_keys(&self) -> bool {
+        let is_keyless = |call: &Arc<Call>| call.definition.keys.is_empty();
+        match self {
+            Due::Call(call) => is_keyless(call),
+            Due::Planned(Step::Run(task)) => {
+                task.only_command().is_none_or(|it| it.call().is_some_and(is_keyless))
+            }
+            _ => false,
+        }
+    }
+
     /// Whether it may run by itself when the step is refused.
     fn is_basic(&self) -> bool {
         match self {
@@ -305,37 +338,72 @@ impl Exec {
             }
             commands.push(due);
         }
-        let Some((calls, parts)) = as_one_step(&commands, &watched, scope) else {
-            if !watched.is_empty() {
-                return Err(abort("after WATCH all commands must name keys of the watched keys' slot"));
-            }
-            let asking = || commands.iter().filter(|due| due.asks());
-            if scope == Scope::Keyspace && asking().count() > 1 && asking().any(|due| due.keys().is_none()) {
-                return Err(abort(
-                    "FLUSHALL, CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT cannot be part of a step, nor can \
-                     FLUSHDB and RANDOMKEY during an upgrade: send them by themselves",
-                ));
-            }
-            if caller.is_cluster_client && needs_parts(&commands) {
-                return Err(abort(
-                    "a transaction is atomic within one slot, so it takes no FLUSHDB, and KEYS, SCAN, DBSIZE or RANDOMKEY \
-                     only alone: send them by themselves",
-                ));
-            }
-            return batch_of(commands, caller, &|call| route_by_itself(call, caller));
-        };
-        // Released versions did transactions on several strings key by key, at any size.
-        let first = calls.iter().find_map(Command::key);
-        let has_other_key =
-            |command: &Command| command.call().is_none() || command.keys().any(|key| Some(key) != first);
-        let may_split = !caller.is_cluster_client
-            && watched.is_empty()
-            && commands.iter().all(Due::is_basic)
-            && calls.iter().any(has_other_key);
-        let step = Task::of_step(OneStep::new(never_ending_early(calls), watched, Shape::Exec(parts)));
-        let in_parts = move || batch_of(commands, caller, &|call| Ok(route_basic(call))).ok();
-        Ok(if may_split { step.or_else(Fallback::new(in_parts)) } else { step })
+        let difference = (scope == Scope::Keyspace).then(|| difference_of(&commands, &watched)).flatten();
+        Ok(task_of(commands, watched, caller)?.with_difference(scope, || difference))
     }
+}
+
+/// Makes the task of an `EXEC`: one step if that can be, and otherwise a step for each command.
+fn task_of(commands: Vec<Due>, watched: Vec<Watched>, caller: Caller) -> Result<Box<Task>, CommandError> {
+    let scope = caller.scope;
+    let Some((calls, parts)) = as_one_step(&commands, &watched, scope) else {
+        if !watched.is_empty() {
+            return Err(abort("after WATCH all commands must name keys of the watched keys' slot"));
+        }
+        let asking = || commands.iter().filter(|due| due.asks());
+        if scope == Scope::Keyspace && asking().count() > 1 && asking().any(|due| due.keys().is_none()) {
+            return Err(abort(
+                "FLUSHALL, CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT cannot be part of a step, nor can \
+                     FLUSHDB and RANDOMKEY during an upgrade: send them by themselves",
+            ));
+        }
+        if caller.is_cluster_client && needs_parts(&commands) {
+            return Err(abort(
+                "a transaction is atomic within one slot, so it takes no FLUSHDB, and KEYS, SCAN, DBSIZE or RANDOMKEY \
+                     only alone: send them by themselves",
+            ));
+        }
+        return batch_of(commands, caller, &|call| route_by_itself(call, caller));
+    };
+    // Released versions did transactions on several strings key by key, at any size.
+    let first = calls.iter().find_map(Command::key);
+    let has_other_key =
+        |command: &Command| command.call().is_none() || command.keys().any(|key| Some(key) != first);
+    let may_split = !caller.is_cluster_client
+        && watched.is_empty()
+        && commands.iter().all(Due::is_basic)
+        && calls.iter().any(has_other_key);
+    let step = Task::of_step(OneStep::new(never_ending_early(calls), watched, Shape::Exec(parts)));
+    let in_parts = move || batch_of(commands, caller, &|call| Ok(route_basic(call))).ok();
+    Ok(if may_split { step.or_else(Fallback::new(in_parts)) } else { step })
+}
+
+/// What sharding would change of a transaction. A command that would be refused by itself comes first.
+fn difference_of(commands: &[Due], watched: &[Watched]) -> Option<Difference> {
+    let own = |due: &Due| match due {
+        Due::Call(call) if call.keys().len() > 1 => difference::of_call(call),
+        Due::Calls(calls, _) => calls.refused.clone(),
+        Due::Planned(Step::Run(task)) => task.difference.as_deref().cloned(),
+        _ => None,
+    };
+    let mut asking = commands.iter().filter(|due| due.asks());
+    if let Some(refused) = asking.clone().filter_map(own).find(|it| it.cause.is_refusal()) {
+        return Some(refused);
+    }
+    // A transaction that is guarded by a watch is one step, or is refused.
+    let (cause, command) =
+        if watched.is_empty() { (Cause::Split, "multi") } else { (Cause::CrossSlot, "watch") };
+    if asking.clone().any(Due::is_about_all_keys) {
+        return match asking.clone().count() + watched.len() {
+            1 => asking.find_map(own),
+            _ => Some(difference::of_all_keys(cause, command)),
+        };
+    }
+    let (mut first, mut slot) = (watched.first().map(|watched| &watched.key), SameSlot::default());
+    let mut is_other = |key| !slot.holds(first.get_or_insert(key), key);
+    let other = watched.iter().map(|watched| &watched.key).find(|key| is_other(*key));
+    let other = other.or_else(|| asking.find_map(|due| due.find_key(&mut is_other)))?;
+    Some(Difference { cause, command, example: [first.cloned(), Some(other.clone())] })
 }
 
 /// Whether commands that are no step could be seen half done: several of them use keys, or one is a flush.

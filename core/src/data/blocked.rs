@@ -53,6 +53,8 @@ struct Part {
     must_pause: bool,
     /// It has heard of elements while it waited, and no pop has found them gone.
     was_woken: bool,
+    /// Its keys have become parts of their own, because their keyspace was sharded.
+    is_split: bool,
 }
 
 /// See the module.
@@ -142,7 +144,12 @@ impl Blocked {
             _ => return,
         }
         match reply {
-            _ if self.ending.is_some() => {}
+            _ if self.ending.is_some() || part.is_split => {}
+            Reply::Refused(Refusal::CrossSlot)
+                if part.keys.len() > 1 && self.call.pops_key_by_key(part.keys.len()) =>
+            {
+                self.split(at)
+            }
             Reply::Woken(has_elements) => part.is_ready |= has_elements,
             Reply::Refused(refusal) if kind != WAIT && self.is_waiting && refusal.may_pass() => {
                 (part.failure, part.must_pause) = (Some(refusal), true);
@@ -164,6 +171,19 @@ impl Blocked {
         }
         self.parts[at].was_woken |= self.is_waiting && self.parts[at].is_ready;
         self.advance(now);
+    }
+
+    /// Begins again with a part for each key.
+    fn split(&mut self, at: usize) {
+        self.end_wait(at);
+        let part = &mut self.parts[at];
+        (part.is_split, part.is_ready, part.failure) = (true, false, None);
+        for key in part.keys.clone() {
+            self.parts.push(Part { keys: vec![key], ..Part::default() });
+            if !self.is_waiting {
+                self.peek(self.parts.len() - 1);
+            }
+        }
     }
 
     fn is_over(&self, now: Micros) -> bool {
@@ -216,7 +236,7 @@ impl Blocked {
         let left = self.until.map_or(PATIENCE_MAX, |until| until.since(now).min(PATIENCE_MAX));
         for at in 0..self.parts.len() {
             let part = &mut self.parts[at];
-            if core::mem::replace(&mut part.is_parked, true) {
+            if part.is_split || core::mem::replace(&mut part.is_parked, true) {
                 continue;
             }
             let pauses = core::mem::take(&mut part.must_pause);

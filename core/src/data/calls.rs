@@ -2,29 +2,16 @@
 //! other there.
 
 use super::client::{Op, ReadReply, Refusal, Reply, WriteReply, check_size};
+use super::relay::{ReplyKind, Transactions};
 use super::store::cell_of;
+use crate::ring::SameSlot;
 use crate::ring::is_of_slot;
 use crate::value::{Call, Draft, Effect, Expiry, Held, Response, Script, Stop, Transaction, Verdict};
+use crate::value::{Cause, Difference};
 use crate::version::{ExpireWhen, Stamp};
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use smallvec::SmallVec;
-
-/// The transactions of one request. Only a batch has several.
-pub type Transactions = SmallVec<[Transaction; 1]>;
-
-/// Which [`Reply`] a request gets.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReplyKind {
-    Read,
-    Written,
-    Ran,
-    /// One of those for each transaction.
-    Batch,
-    /// The shard has asked itself.
-    Nothing,
-}
 
 /// What replies say about the step or the read in which a transaction ran.
 #[derive(Debug, Clone, Copy)]
@@ -113,7 +100,7 @@ impl ReplyKind {
             Verdict::Stopped(stop) => return Err(stop),
         };
         match (self, &responses[..]) {
-            (ReplyKind::Ran, _) => Ok(Reply::Ran(responses)),
+            (ReplyKind::Ran | ReplyKind::Copier(_), _) => Ok(Reply::Ran(responses)),
             (ReplyKind::Read, [Response::Null]) => Ok(Reply::Read(ReadReply::of_string(None, time_ms))),
             (ReplyKind::Read, [Response::Value(record)]) => {
                 let held = Held::of_record(record).map_err(|_| Stop::Unreadable)?;
@@ -128,15 +115,23 @@ impl ReplyKind {
 }
 
 /// Carries out a call of a running script. With [`Refusal::CrossSlot`] it has named a key that the script may not use. With a [`Stop`] its
-/// transaction does nothing, whatever the script goes on to do.
+/// transaction does nothing, whatever the script goes on to do. `slot` is new for each run of a script.
 pub fn call_from_script(
     script: &Script,
+    slot: &mut SameSlot,
     draft: &mut Draft<'_>,
     call: Call,
 ) -> Result<Result<Response, Refusal>, Stop> {
     let checked = check_call_sizes(&call, draft.key_bytes_max, draft.value_bytes_max);
-    let is_allowed = draft.has_all_keys
-        || script.keys.first().map_or(call.key().is_none(), |first| is_of_slot(call.keys(), first));
+    let mut other_key =
+        || call.keys().find(|key| script.keys.first().is_none_or(|first| !slot.holds(first, key)));
+    let is_allowed = draft.has_all_keys || other_key().is_none();
+    if draft.wants_difference()
+        && let other_key = other_key()
+        && (other_key.is_some() || call.key().is_none())
+    {
+        note_difference(script, draft, &call, other_key);
+    }
     draft.note_reads(&call);
     match checked {
         Ok(()) if script.only_reads && call.effect != Effect::Reads => {
@@ -146,6 +141,23 @@ pub fn call_from_script(
         Ok(()) => Ok(call.wrong_argument(draft.keyspace, draft.now_ms()).ok_or(Refusal::CrossSlot)),
         Err(refusal) => Ok(Err(refusal)),
     }
+}
+
+/// A script of a single keyspace has used a key outside its slot, or a call without keys.
+#[cold]
+fn note_difference(script: &Script, draft: &mut Draft<'_>, call: &Call, other_key: Option<&Bytes>) {
+    let first = script.keys.first();
+    // Its connection has counted a script that declares keys of several slots.
+    if first.is_some_and(|first| !is_of_slot(script.keys.iter(), first)) {
+        return;
+    }
+    let (cause, command) = match (other_key, call.definition.name.strip_prefix('.')) {
+        (Some(_), _) => (Cause::UndeclaredKey, "eval"),
+        (None, Some("flush")) => (Cause::AllKeysInScript, "flushdb"),
+        (None, Some(name)) => (Cause::AllKeysInScript, name),
+        (None, None) => return,
+    };
+    draft.note_difference(Difference { cause, command, example: [first.cloned(), other_key.cloned()] });
 }
 
 /// Refuses a call with a key or a value beyond its limit.

@@ -472,6 +472,8 @@ pub enum Refusal {
     ClocksDisagree(String),
     /// Not done: its keys are of several slots.
     CrossSlot,
+    /// Not done: it lists or counts the source of a keyspace that has been sharded over so many partitions.
+    Sharded(u16),
     /// Not done: it is more than one step can hold.
     StepTooLarge,
     /// Not done: it has used up its budget of so many milliseconds.
@@ -518,6 +520,7 @@ impl Refusal {
             Stop::RemovesTooMany(count) => Some(Refusal::RemovesTooMany(count)),
             Stop::KeyspaceFull => Some(Refusal::KeyspaceFull),
             Stop::Abandoned => Some(Refusal::ABANDONED),
+            Stop::CrossSlot => Some(Refusal::CrossSlot),
             Stop::OutOfMemory => Some(Refusal::ScriptOutOfMemory),
             _ => None,
         }
@@ -526,6 +529,7 @@ impl Refusal {
     pub fn code(&self) -> &'static str {
         match self {
             Refusal::TryAgain(_)
+            | Refusal::Sharded(_)
             | Refusal::CameLate { .. }
             | Refusal::WrongClock { .. }
             | Refusal::ClocksDisagree(_) => "TRYAGAIN",
@@ -627,7 +631,8 @@ impl Refusal {
             Refusal::ClocksDisagree(owners) => {
                 write!(f, "not done, try again: it depends on the time, and the clocks of {owners} are not known to agree")
             }
-            Refusal::CrossSlot => f.write_str("not done: the keys are of several slots"),
+            Refusal::Sharded(_) => f.write_str("not done, try again: the database has just been sharded"),
+Refusal::CrossSlot => f.write_str("not done: the keys are of several slots"),
             Refusal::StepTooLarge | Refusal::AnswerTooLarge(_) => f.write_str(
                 "not done: it writes more than --step-max (see CONFIG GET step-max), or answers with more than 64 MiB; send fewer commands or elements at a time, or read and pop in parts, as with SSCAN, LRANGE or LPOP with a small count",
             ),

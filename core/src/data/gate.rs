@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 /// Most requests, and most messages, that wait for the check of the folder.
 const WAITING_COUNT_MAX: usize = 4_096;
 
-const STARTING: Refusal = Refusal::TryAgain("the node is starting");
+pub const STARTING: Refusal = Refusal::TryAgain("the node is starting");
 
 #[derive(Debug, Clone, Default)]
 pub struct Gate {

@@ -4,11 +4,15 @@
 use super::catch_up::{CatchUpLimits, Standing};
 use super::client::{Op, Reply, Request, RequestId};
 use super::kept::{KeptDone, KeptWrite};
+use super::relay::Relay;
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex, VecMap};
 use crate::lsm;
 use crate::message::{DataMessage, OpId};
+use crate::ring::ShardingRequest;
 use crate::ring::{ClusterView, Report, ShardUse};
 use crate::storage::{Space, Storage};
+use crate::value::Difference;
+use alloc::boxed::Box;
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use core::cell::RefCell;
@@ -108,6 +112,8 @@ pub enum Input {
         /// What.
         bytes: Bytes,
     },
+    /// The [`Output::Relay`] of a shard of this node.
+    Relay(Box<Relay>),
     /// Time passed.
     Wake,
 }
@@ -185,6 +191,10 @@ pub enum Output {
     },
     /// For clients that follow changes, after [`super::Shard::want_feed`].
     Feed(Feed),
+    /// Hand this to that shard of this node as [`Input::Relay`]. It must not get lost.
+    Relay(ShardIndex, Box<Relay>),
+    /// A transaction in a single keyspace would fail in a sharded one: see [`crate::node::Preflight`].
+    Difference(KeyspaceId, Box<Difference>),
     /// For this node's control.
     Control(ToControl),
 }
@@ -282,6 +292,8 @@ pub enum ToControl {
         /// Its `since` when that was found.
         since: Epoch,
     },
+    /// In the view of this epoch the shard asks for another stage of sharding. It says so again and again.
+    Sharding(Epoch, ShardingRequest),
     /// A message named a newer epoch.
     SawEpoch {
         /// Who sent it.

@@ -5,7 +5,7 @@
 //!
 //! [`Shard`] owns the parts and routes to them. Each part has private state, and imports only those above it in this list:
 //!
-//! - `catch_up`, `client`, `kept` and `io` are the values that go in and out; `pending` and `timers` hold what parts wait for;
+//! - `catch_up`, `client`, `relay`, `kept` and `io` are the values that go in and out; `pending` and `timers` hold what parts wait for;
 //! - `timing` has the durations of the journals and their transport;
 //! - `store` has the engine and what is derived from its content;
 //! - `transport` carries the messages of journals, and judges whether peers are silent;
@@ -17,6 +17,7 @@
 //!   merges the strong keys of format 1 until a journal has imported them;
 //! - `replica` answers the reads and merges the writes of other nodes;
 //! - `repair` delivers hints, transfers partitions and runs anti-entropy;
+//! - `copier` copies a single keyspace into the other partitions, to shard it;
 //! - `gc` removes tombstones and expired values;
 //! - `parts` says which of them gets which request and message.
 
@@ -25,6 +26,7 @@ mod client;
 mod io;
 mod kept;
 mod pending;
+mod relay;
 mod throttle;
 mod timers;
 mod timing;
@@ -49,6 +51,7 @@ mod replica;
 
 mod repair;
 
+mod copier;
 mod gc;
 
 mod parts;
@@ -76,6 +79,7 @@ pub use io::{
 };
 pub use journal::Tools;
 pub use kept::{KeptDone, KeptWrite, peek_kept};
+pub use relay::Relay;
 pub use shard::{Shard, ShardLock};
 pub use store::{Audit, JournalId, read_cell, version_of};
 pub use store::{BackedUp, BackupCheck, JournalBackup, Loader, OldShard, ShardFacts, ShardRecord};

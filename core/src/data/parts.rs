@@ -2,11 +2,15 @@
 
 use super::available::Available;
 use super::catch_up::Standing;
+use super::client::Reply;
 use super::client::{Client, Op, Refusal};
 use super::context::{Context, Envelope, IN_FLIGHT_MAX, Part};
+use super::copier::Copier;
+use super::gate::STARTING;
 use super::gc::Gc;
 use super::journal::Journals;
 use super::pending::PartId;
+use super::relay::{Relay, Relayed};
 use super::repair::Repair;
 use super::replica::Replica;
 use super::scan::Scans;
@@ -28,6 +32,7 @@ pub struct Parts {
     pub replica: Replica,
     pub repair: Repair,
     pub gc: Gc,
+    pub copier: Copier,
 }
 
 impl Parts {
@@ -39,6 +44,7 @@ impl Parts {
             replica: Replica::new(),
             repair: Repair::new(),
             gc: Gc::new(cx),
+            copier: Copier::new(),
         }
     }
     #[inline]
@@ -54,6 +60,7 @@ impl Parts {
             | PartId::Import
             | PartId::Expiry => &mut self.journals,
             PartId::Scan => &mut self.scans,
+            PartId::Copier => &mut self.copier,
             PartId::Replica => &mut self.replica,
             PartId::Handoff | PartId::Transfer | PartId::AntiEntropy | PartId::Scrub => self.repair.part(id),
             PartId::Gc | PartId::Census => self.gc.part(id),
@@ -81,6 +88,26 @@ impl Parts {
             _ => self.available.on_request(cx, client, op),
         }
     }
+    /// Takes what a shard of this node has handed over.
+    pub fn on_relay(&mut self, cx: &mut Context, Relay(relayed): Relay) {
+        match relayed {
+            Relayed::Request { client, .. } if !cx.has_journals(client.keyspace) => {
+                cx.refuse(client.id, STARTING)
+            }
+            Relayed::Request { client, reply_kind, transactions } => {
+                self.journals.on_relayed(cx, client, reply_kind, transactions)
+            }
+            Relayed::Call { from, client, .. } if !cx.has_journals(client.keyspace) => cx.relay(
+                from,
+                Relayed::Reply { id: client.id, reply: Reply::Refused(STARTING), write_rate: None },
+            ),
+            Relayed::Call { from, client, partition, transaction } => {
+                self.journals.on_copier_call(cx, from, client, (partition, transaction))
+            }
+            Relayed::Reply { id, reply, write_rate } => self.copier.on_reply(cx, id, reply, write_rate),
+        }
+    }
+
     pub fn handle(&mut self, cx: &mut Context, from: MemberId, partition: PartitionId, message: DataMessage) {
         use DataMessage::*;
         // Before the first view nothing is known, not even who this node is: peers ask again.
@@ -135,6 +162,8 @@ impl Parts {
         }
         self.repair.on_view(cx, old);
         self.journals.on_view(cx, old);
+        self.scans.on_view(cx);
+        self.copier.on_view(cx, old);
         let Some(old) = old else { return };
         // Requests follow the view, oldest first. Other operations time out and begin again.
         let mut ops: Vec<OpId> = self.available.op_ids().collect();
@@ -167,5 +196,6 @@ impl Parts {
         self.repair.tick(cx, &mut self.journals);
         self.gc.tick(cx);
         self.journals.tick(cx);
+        self.copier.tick(cx);
     }
 }

@@ -43,6 +43,7 @@ pub enum PartId {
     Gc,
     Census,
     Scan,
+    Copier,
 }
 
 /// Names a continuation of a part.

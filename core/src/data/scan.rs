@@ -17,6 +17,7 @@ use super::store::{HashPage, HashRange, JournalId, PageRange, PageResult, Paging
 use super::timers::Timer;
 use crate::base::{BTreeMap, KeyspaceId, MemberId, Members, Micros, Order, PartitionId};
 use crate::message::{DataMessage, Listing, OpId, PAGE_COUNT_MAX, Scan, ScannedKey};
+use crate::value::Phase;
 use crate::version::Hlc;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -88,11 +89,11 @@ fn earlier(end: Option<u32>, other: Option<u32>) -> Option<u32> {
     end.into_iter().chain(other).min()
 }
 
-/// `None` while the partition's trees are being rebuilt. Of a journal, those that have expired are among them.
+/// `None` while the partition's trees are being rebuilt, and for a retired source. Of a journal, those that have expired are among them.
 fn live_keys(cx: &Context, partition: PartitionId, keyspace: KeyspaceId) -> Option<u64> {
     let summary = &cx.store.journal(JournalId { partition, keyspace }).state.summary;
     if summary.is_imported {
-        return Some(summary.totals.keys);
+        return (summary.totals.phase != Phase::Retired).then_some(summary.totals.keys);
     }
     let live =
         cx.store.trees().get(partition, keyspace).map_or(0, |tree| u64::from(tree.live_at(cx.wall_ms())));
@@ -222,6 +223,9 @@ impl Scans {
             Op::Count { partition } => (partition, 1, None),
             _ => unreachable!("the shard hands other requests to other parts"),
         };
+        if let Some(refusal) = cx.sharded_refusal(JournalId { partition, keyspace: client.keyspace }) {
+            return cx.refuse(client.id, refusal);
+        }
         let mut op = match ScanOp::new(cx, client, partition, needed) {
             Ok(op) => ScanOp { page, ..op },
             Err(refusal) => return cx.refuse(client.id, refusal),
@@ -250,6 +254,16 @@ impl Scans {
         op.ask_enough(cx);
         self.ops.insert(op.id, op);
     }
+    /// Ends the counts of a source whose keyspace has switched to its targets.
+    pub fn on_view(&mut self, cx: &mut Context) {
+        let refusal = |op: &ScanOp| {
+            cx.sharded_refusal(JournalId { partition: op.partition, keyspace: op.client.keyspace })
+        };
+        let mut ended: Vec<_> = self.ops.iter().filter_map(|(id, op)| Some((id, refusal(op)?))).collect();
+        ended.order_by_key(|(id, _)| *id);
+        ended.into_iter().for_each(|(id, refusal)| self.end(cx, id, Err(refusal)));
+    }
+
     pub fn on_message(&mut self, cx: &mut Context, head: Envelope, message: DataMessage) {
         let Envelope { from, partition, .. } = head;
         match message {

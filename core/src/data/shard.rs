@@ -69,6 +69,7 @@ impl Shard {
             Input::Persist { ticket, slot, bytes } => {
                 self.cx.store.keep(&mut self.cx.out, ticket, slot, bytes)
             }
+            Input::Relay(relay) => self.parts.on_relay(&mut self.cx, *relay),
             Input::Wake => {}
         }
         self.end_input();

@@ -195,3 +195,14 @@ pub const FEED_LINGER: Micros = KEPT_FOR;
 /// How long an owner keeps changes, and counts a node as a listener after its last poll. A listener gives up
 /// before the owners forget what it has missed.
 pub const FEED_BACKLOG_KEPT_FOR: Micros = sum(FEED_UNCONFIRMED_MAX, times(2, FEED_POLL_EVERY));
+
+// --- Sharding ---
+
+/// The copier asks for a pause once a round takes less than this.
+pub const COPY_ROUND_MAX: Micros = SILENT_AFTER;
+/// The copier repeats a call that has failed after this time.
+pub const COPY_RETRY_AFTER: Micros = PAUSE_MIN;
+/// The request time of the copier's calls.
+pub const COPY_CALL_TIME: Micros = KEPT_FOR;
+/// Clients are served for at least this long between two pauses.
+pub const BETWEEN_PAUSES_MIN: Micros = BACKGROUND_EVERY;

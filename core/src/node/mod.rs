@@ -28,6 +28,7 @@ pub use readiness::{Links, why_unavailable, why_unready};
 pub use remedy::Remedy;
 pub use route::{Wanted, deliver, shard_of, told, wanted};
 
+use crate::base::KeyspaceId;
 use crate::base::{MemberId, Micros, Now, PartitionId, ShardIndex};
 use crate::control::{self, Assignment, Control, Departure, Destination, Notice};
 use crate::data::{self, Reply, Request, RequestId, Shard, Standing, Work, WorkDone};
@@ -35,6 +36,8 @@ use crate::lsm;
 use crate::message::{JournalPacket, PeerMessage};
 use crate::ring::ClusterView;
 use crate::ring::ShardingRequest;
+use crate::value::Difference;
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 
@@ -143,6 +146,8 @@ pub enum Output {
     Job(ShardIndex, data::StepJob),
     /// What a shard tells after [`Input::WantFeed`].
     Feed(ShardIndex, data::Feed),
+    /// See [`data::Output::Difference`].
+    Difference(KeyspaceId, Box<Difference>),
     /// For the operator's log.
     Notice(Notice),
 }
@@ -302,6 +307,10 @@ impl Node {
             // Whoever drives a node by itself sees its disk by itself.
             data::Output::Unreadable { .. } => {}
             data::Output::Feed(feed) => self.out.push_back(Output::Feed(shard, feed)),
+            data::Output::Relay(to, relay) => self.shard(to, data::Input::Relay(relay)),
+            data::Output::Difference(keyspace, difference) => {
+                self.out.push_back(Output::Difference(keyspace, difference))
+            }
             data::Output::Control(word) => self.control.handle(self.now, told(word)),
         }
     }

@@ -77,6 +77,7 @@ pub fn told(word: ToControl) -> control::Input {
         ToControl::Disk(report) => control::Input::Disk(report),
         ToControl::Written => control::Input::Written,
         ToControl::Compared { number, group } => control::Input::Compared { number, group },
+        ToControl::Sharding(epoch, request) => control::Input::Sharding(epoch, request),
         ToControl::SawEpoch { from, epoch } => control::Input::SawEpoch { from, epoch },
     }
 }

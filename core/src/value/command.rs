@@ -22,6 +22,8 @@ pub enum Command {
 pub struct Packed {
     /// The first key. The sender has checked that all others may be in one step with it, and that no argument is too long.
     pub key: Bytes,
+    /// A key of another slot, if they have any. It is not encoded: only the sender's node checks the slots.
+    pub other_key: Option<Bytes>,
     /// Of [`Call::encode`].
     pub bytes: Bytes,
 }
@@ -158,7 +160,9 @@ impl Command {
                 let (keys, words) = (decode_words(r)?, decode_words(r)?);
                 Ok(Command::Script(Box::new(Script { keys, name, text, words, only_reads })))
             }
-            2 => Ok(Command::Packed(Box::new(Packed { key: r.owned()?, bytes: r.owned()? }))),
+            2 => {
+                Ok(Command::Packed(Box::new(Packed { key: r.owned()?, other_key: None, bytes: r.owned()? })))
+            }
             _ => Err(r.error("a call or a script")),
         }
     }

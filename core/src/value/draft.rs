@@ -14,6 +14,8 @@ pub use flush::Flushing;
 pub(super) use notes::Written;
 pub use sweep::Sweeping;
 
+use super::difference::Difference;
+use super::layout::Phase;
 use super::layout::{
     FieldEnds, Held, Indexed, KEY_HEAD_BYTES, Kind, Totals, Version, element_record, end_record, gone_at_ms,
     hash_of, key_record, key_record_for_lookup,
@@ -67,6 +69,9 @@ pub trait Records {
     }
     /// The collection of this key has elements that its tree lacks. `.index` adds them.
     fn ask_for_index(&mut self, _key: &[u8]) {}
+    /// A transaction has done something that it could not do in a sharded keyspace.
+    fn count_difference(&mut self, _difference: Difference) {}
+
     /// Units for the reads of the disk since the last call.
     fn take_units(&mut self) -> u64 {
         0
@@ -136,6 +141,23 @@ pub enum Stop {
     KeyspaceFull,
     /// It is a read whose answer was lost, and was too large to be stored with its step.
     AnswerLost,
+    /// Its journal is the source of a keyspace whose sharding is in a pause, or done. Its node routes it again.
+    Closed,
+    /// It is about all keys, and was planned before the sharding of its keyspace began.
+    CrossSlot,
+}
+
+/// What the view of a draft's node says about the sharding of its keyspace.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Copying {
+    /// The epoch of the attempt that is under way, or 0.
+    pub attempt: u64,
+    /// The epoch of its present pause, or 0.
+    pub pause: u64,
+    /// Whether the journal runs only the calls of the copier.
+    pub is_closed: bool,
+    /// Whether the keys of the journal were in another one before.
+    pub was_single: bool,
 }
 
 /// What time it is, in Unix milliseconds.
@@ -306,6 +328,10 @@ pub struct Draft<'a> {
     pub votes_needed: u8,
     /// Whether all keys of the keyspace are in these records. Otherwise a script may use only those of one slot.
     pub has_all_keys: bool,
+    /// How far the sharding of the keyspace has come.
+    pub copying: Copying,
+    /// The first thing in the present transaction that needs [`Draft::has_all_keys`].
+    difference: Option<Box<Difference>>,
     /// Set by a proposer. Elsewhere a flush is [`Stop::NeedsStep`].
     pub flushing: Option<Flushing>,
     /// Whether it runs outside a step.
@@ -346,6 +372,8 @@ impl<'a> Draft<'a> {
             partition: PartitionId(0),
             votes_needed: 0,
             has_all_keys: false,
+            copying: Copying::default(),
+            difference: None,
             flushing: None,
             only_reads: false,
             is_trial: false,
@@ -372,9 +400,30 @@ impl<'a> Draft<'a> {
         &self.latest
     }
 
-    /// Whether a transaction leaves nothing but its records: it causes no event and no eviction.
+    /// Whether a transaction runs, and leaves nothing but its records: it causes no event and no eviction.
     pub(super) fn is_plain(&self) -> bool {
-        self.notes.is_none() && self.quota.is_none()
+        self.notes.is_none() && self.quota.is_none() && !self.copying.is_closed
+    }
+
+    /// Whether the present transaction should be looked at for what [`Draft::note_difference`] takes.
+    #[inline]
+    pub fn wants_difference(&self) -> bool {
+        self.has_all_keys && self.difference.is_none() && !self.is_trial
+    }
+
+    /// The present transaction does something that it could not do in a sharded keyspace.
+    pub fn note_difference(&mut self, difference: Difference) {
+        if self.wants_difference() {
+            self.difference = Some(Box::new(difference));
+        }
+    }
+
+    /// Has that counted if the transaction is done. Otherwise it runs again, or has not happened.
+    #[inline]
+    pub(super) fn end_difference(&mut self, is_done: bool) {
+        if let Some(difference) = self.difference.take().filter(|_| is_done) {
+            self.records.count_difference(*difference);
+        }
     }
 
     /// All changes, once no [`Draft::begin`] is open.
@@ -599,6 +648,19 @@ impl<'a> Draft<'a> {
         let entry = Entry::unstored(key, hash, None);
         let _ = self.store(entry, Some(held)); // Only the removal of elements can fail.
     }
+    /// Gives a key the record that it has in another journal, or deletes it. Its elements are the caller's to change.
+    pub(super) fn copy_key(&mut self, key: &[u8], held: Option<Held>) -> Result<(), Stop> {
+        let (mut entry, totals) = (self.entry(key)?, &mut self.latest.totals);
+        totals.last_id = totals.last_id.max(held.as_ref().and_then(Held::shape).map_or(0, |shape| shape.id));
+        entry.elements = None;
+        self.store(entry, held)
+    }
+
+    /// Says what the records are from now on.
+    pub fn set_phase(&mut self, phase: Phase) {
+        self.latest.totals.phase = phase;
+    }
+
     fn store(&mut self, entry: Entry<'_>, next: Option<Held>) -> Result<(), Stop> {
         let Entry { key, hash, stored, elements, has_span, ref live, ref hidden, .. } = entry;
         let may_have_expired = stored.is_some_and(|it| it.ends_ms.is_some() || it.field_ends.is_some());

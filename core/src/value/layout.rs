@@ -188,9 +188,28 @@ pub struct Totals {
     pub with_field_ends: u64,
     /// Their index has nothing before this place. It is zero while there are none.
     pub first_field_end: End,
+    /// What sharding has made of these records.
+    pub phase: Phase,
+}
+
+/// What the records of a journal are, if its keyspace is or was being sharded. On disk: add, never change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Phase {
+    /// They are whole.
+    #[default]
+    Whole,
+    /// The copier has written them. Collections may lack elements, and elements their keys.
+    Filling,
+    /// They were removed after the switch. The journal never has keys again.
+    Retired,
 }
 
 impl Totals {
+    /// Whether there may be any record.
+    pub fn has_records(&self) -> bool {
+        self.keys > 0 || self.phase == Phase::Filling
+    }
+
     /// Whether a key may have expired by that time.
     #[inline]
     pub fn may_have_ended(&self, now_ms: u64) -> bool {
@@ -235,8 +254,13 @@ impl Totals {
     pub fn encode(&self, w: &mut Writer<'_>) {
         let Totals { keys, bytes, expiring, end_seconds, expired, first_end, elements, last_id, .. } = *self;
         // Format 2 has nine numbers. The bits above the hash count further ones, without the zeros at their end.
-        let further =
-            [self.evicted, self.with_field_ends, self.first_field_end.0, self.first_field_end.1.into()];
+        let further = [
+            self.evicted,
+            self.with_field_ends,
+            self.first_field_end.0,
+            self.first_field_end.1.into(),
+            self.phase as u64,
+        ];
         let further_count = further.iter().rposition(|number| *number != 0).map_or(0, |last| last + 1);
         let hash = (further_count as u64) << 32 | u64::from(first_end.1);
         for number in [keys, bytes, expiring, end_seconds, expired, first_end.0, hash, elements, last_id] {
@@ -251,11 +275,17 @@ impl Totals {
             *number = r.varint()?;
         }
         let [keys, bytes, expiring, end_seconds, expired, end, hash, elements, last_id] = numbers;
-        let mut further = [0; 4];
+        let mut further = [0; 5];
         for number in further.get_mut(..(hash >> 32) as usize).ok_or_else(|| r.error("known totals"))? {
             *number = r.varint()?;
         }
-        let [evicted, with_field_ends, field_end, field_hash] = further;
+        let [evicted, with_field_ends, field_end, field_hash, phase] = further;
+        let phase = match phase {
+            0 => Phase::Whole,
+            1 => Phase::Filling,
+            2 => Phase::Retired,
+            _ => return Err(r.error("a known phase")),
+        };
         Ok(Totals {
             keys,
             bytes,
@@ -268,6 +298,7 @@ impl Totals {
             evicted,
             with_field_ends,
             first_field_end: (field_end, field_hash as u32),
+            phase,
         })
     }
 }

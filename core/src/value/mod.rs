@@ -27,19 +27,20 @@ pub use change::{Change, EventClasses};
 pub use command::{Command, Interpreter, Packed, Script};
 pub use commands::{
     Additions, Available, Begin, CHUNK_BYTES, Call, Definition, Effect, End, Item, KeySpec, KvOptions, News,
-    OVERSIZED, Response, Shape, Split, StreamState, Waiting, cursor_of, expiry_in, groups_cursor, hash_at,
-    integer, is_group_row, is_oversized, place_of, version_text, without_zeros,
+    OVERSIZED, Response, Shape, Split, StreamState, Waiting, barrier_call, copied_totals, copy_calls,
+    cursor_of, expiry_in, groups_cursor, hash_at, integer, is_group_row, is_oversized, place_of,
+    version_text, without_zeros,
 };
 pub use content::Content;
 pub use decimal::Decimal;
 pub use difference::{Cause, Difference};
-pub use draft::{Draft, Eviction, Flushing, NoRecords, Quota, Records, Stop, Sweeping, Time};
+pub use draft::{Copying, Draft, Eviction, Flushing, NoRecords, Quota, Records, Stop, Sweeping, Time};
 pub use expiry::Expiry;
 use layout::element_key;
 pub use layout::{
     BEHIND_ELEMENTS, BEHIND_ENDS, BEHIND_FIELD_ENDS, BEHIND_KEYS, ELEMENT_PREFIX_BYTES, FieldEnds, Held,
-    KEY_MARK, Kind, Totals, Version, element_in, element_record, end_record, field_end_record, hash_of,
-    key_head, key_in, key_record,
+    KEY_MARK, Kind, Phase, Totals, Version, element_in, element_record, end_record, field_end_record,
+    hash_of, key_head, key_in, key_record,
 };
 pub use span::{Entries, Span, after, is_flush};
 pub use transaction::{Answers, Transaction, Verdict};

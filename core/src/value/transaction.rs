@@ -1,5 +1,6 @@
 //! Commands that take effect together or not at all, and what became of them.
 
+use super::commands::is_of_copier;
 use super::{
     ANSWER_BYTES_MAX, BYTES_IN_UNIT, Call, Command, Draft, ITEM_BYTES, Interpreter, Item, Response, Script,
     Stop, Watch,
@@ -116,6 +117,7 @@ impl Transaction {
         draft.set_client(self.author, self.reader);
         let verdict = self.try_run(draft, interpreter).unwrap_or_else(Verdict::Stopped);
         draft.set_client(0, 0);
+        draft.end_difference(matches!(verdict, Verdict::Done(_)));
         verdict
     }
 
@@ -146,6 +148,9 @@ impl Transaction {
         draft: &mut Draft<'_>,
         mut interpreter: Option<&mut dyn Interpreter>,
     ) -> Result<Verdict, Stop> {
+        if draft.copying.is_closed && !self.calls().next().is_some_and(|call| is_of_copier(call)) {
+            return Err(Stop::Closed);
+        }
         draft.answer_bytes_max = self.answer_bytes_max;
         draft.is_lone_call = self.only_call().is_some();
         let bytes_before = draft.latest().totals.bytes;
@@ -221,7 +226,7 @@ impl Transaction {
 }
 
 /// The reasons that need no number, by their byte on the wire less [`FIRST_STOP`]: add, never change.
-const STOPS: [Stop; 14] = [
+const STOPS: [Stop; 16] = [
     Stop::NoTime,
     Stop::TooLarge,
     Stop::DiskFull,
@@ -236,6 +241,8 @@ const STOPS: [Stop; 14] = [
     Stop::Skipped,
     Stop::KeyspaceFull,
     Stop::AnswerLost,
+    Stop::Closed,
+    Stop::CrossSlot,
 ];
 const FIRST_STOP: u8 = 4;
 
@@ -248,7 +255,14 @@ impl Verdict {
     pub fn ends_batch(&self) -> bool {
         matches!(
             self,
-            Verdict::Stopped(Stop::AnswerTooLarge(_) | Stop::TooLarge | Stop::TooLong | Stop::Skipped)
+            Verdict::Stopped(
+                Stop::AnswerTooLarge(_)
+                    | Stop::TooLarge
+                    | Stop::TooLong
+                    | Stop::Skipped
+                    | Stop::Closed
+                    | Stop::CrossSlot
+            )
         )
     }
 

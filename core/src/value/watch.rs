@@ -36,6 +36,8 @@ pub enum Watch {
     Expired(Version),
     /// The key had no record after this step.
     Absent(Position),
+    /// The same in a keyspace that was single. Its source has given positions too, and those do not compare with these.
+    AbsentAfterSwitch(Position),
 }
 
 impl Watch {
@@ -51,10 +53,14 @@ impl Watch {
             }
             None if draft.has_deleted(key) => {
                 draft.watch_deleted(key);
-                Watch::Absent(draft.positions[1])
+                Watch::absent(draft, draft.positions[1])
             }
-            None => Watch::Absent(draft.positions[0]),
+            None => Watch::absent(draft, draft.positions[0]),
         })
+    }
+
+    fn absent(draft: &Draft<'_>, since: Position) -> Watch {
+        if draft.copying.was_single { Watch::AbsentAfterSwitch(since) } else { Watch::Absent(since) }
     }
 
     fn of_live(draft: &mut Draft<'_>, key: &[u8], held: &Held) -> Result<Watch, Stop> {
@@ -72,8 +78,10 @@ impl Watch {
             },
             (Watch::Expired(seen), Some(stored)) => seen == stored && draft.find(key)?.live.is_none(),
             (Watch::Expired(seen), None) => draft.was_last_version(key, seen)?,
-            (Watch::Absent(since), None) => {
-                !draft.has_deleted(key) && !draft.may_be_deleted(hash_of(key), since)?
+            (Watch::Absent(since) | Watch::AbsentAfterSwitch(since), None) => {
+                self == Watch::absent(draft, since)
+                    && !draft.has_deleted(key)
+                    && !draft.may_be_deleted(hash_of(key), since)?
             }
             _ => false,
         })
@@ -86,8 +94,9 @@ impl Watch {
                 w.u8(1 + u8::from(matches!(self, Watch::Expired(_))));
                 version.encode(w);
             }
-            Watch::Absent(Position { round, index }) => {
-                w.u8(3);
+            Watch::Absent(Position { round, index })
+            | Watch::AbsentAfterSwitch(Position { round, index }) => {
+                w.u8(if matches!(self, Watch::Absent(_)) { 3 } else { 5 });
                 w.u64(round);
                 w.varint(index);
             }
@@ -106,6 +115,7 @@ impl Watch {
             2 => Watch::Expired(Version::decode(r)?),
             3 => Watch::Absent(Position { round: r.u64()?, index: r.varint()? }),
             4 => Watch::Until(Version::decode(r)?, r.varint()?),
+            5 => Watch::AbsentAfterSwitch(Position { round: r.u64()?, index: r.varint()? }),
             _ => return Err(r.error("a watch")),
         })
     }

@@ -108,7 +108,7 @@ impl WriteSet {
         self.changes.keys().for_each(|key| bits.insert(checksum(&key.bytes)));
         self.filter = Some(Box::new(KeyFilter { bits, capacity }));
     }
-    pub(super) fn remove(&mut self, span: Span) {
+    pub(crate) fn remove(&mut self, span: Span) {
         if let Some(absences) = &mut self.absences {
             absences.on_removed(&span);
         }

@@ -9,8 +9,8 @@ use super::session::Session;
 use super::table::{Spec, Verb};
 use crate::host::resp::{Args, Replies};
 use bytes::Bytes;
-use kvorum_core::command::{LocalScript, OneStep, Scope, Task};
-use kvorum_core::value::Command;
+use kvorum_core::command::{LocalScript, OneStep, Scope, Task, difference};
+use kvorum_core::value::{Cause, Command};
 
 /// `EVAL`, `EVALSHA` and `SCRIPT`.
 pub fn plan(
@@ -63,7 +63,10 @@ pub fn plan(
         call.with(args.from(3).iter().take(keys).map(Bytes::copy_from_slice).collect(), args.from(3 + keys));
     let has_journal = scope == Scope::Keyspace || (scope == Scope::Slot && keys > 0);
     let local = (!has_journal).then(|| local_run(call.keys.first().cloned(), session, node, now_ms));
-    Ok(Plan::Run(Task::of_step(OneStep::of(Command::Script(Box::new(call))).run_by(local))))
+    let task = Task::of_step(OneStep::of(Command::Script(Box::new(call))).run_by(local));
+    Ok(Plan::Run(task.with_difference(scope, || {
+        difference::of_keys(Cause::CrossSlot, "eval", args.from(3).iter().take(keys))
+    })))
 }
 
 fn local_run(

@@ -14,6 +14,7 @@ use crate::command::session::Session;
 use crate::command::task::Task;
 use crate::data::{Op, Reply, Request, Since};
 use crate::ring::ClusterView;
+use crate::value::Difference;
 use alloc::vec::Vec;
 
 /// The send buffer of a connection.
@@ -105,6 +106,9 @@ pub trait Driver: Limits {
 
     /// Sends the messages of a finished task, before its answer is encoded.
     fn finish(&mut self, task: &mut Task);
+
+    /// A command of a single keyspace would behave differently in a sharded one: see [`crate::node::Preflight`].
+    fn count_difference(&mut self, keyspace: KeyspaceId, difference: Difference);
 
     /// For statistics: a reply has answered its command.
     fn count_reply(&mut self, _reply: &Reply) {}

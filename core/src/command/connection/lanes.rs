@@ -103,6 +103,8 @@ pub struct Lanes {
     /// How far batches stay below [`BATCH_COUNT_MAX`]. Those that keep ending early would otherwise send
     /// their rest again and again.
     shortfall: usize,
+    /// Whether the lanes of those commands are slots.
+    are_slots: bool,
 }
 
 #[inline]
@@ -268,8 +270,15 @@ impl Lanes {
         all.filter_map(Entry::task).any(Task::may_publish)
     }
 
-    /// Adds the next command. Sequences rise, and may wrap around. The keyspace changes only while the lanes
-    /// are empty.
+    /// Returns whether a command of that scope may be added. When the sharding of a keyspace begins or is cancelled, its keys
+    /// get other lanes, so the earlier commands have to be answered first.
+    #[inline]
+    pub fn takes(&self, scope: Scope) -> bool {
+        self.are_slots == (scope == Scope::Slot) || self.is_empty()
+    }
+
+    /// Adds the next command. Sequences rise, and may wrap around. The keyspace and the scope change only while the
+    /// lanes are empty.
     #[inline]
     pub fn push(&mut self, sequence: u32, scope: Scope, work: Work) {
         let (key, is_alone) = match &work {
@@ -278,6 +287,7 @@ impl Lanes {
             }
             Work::Task(task) => (task.step().map(|step| step.key()), task.step().is_none()),
         };
+        self.are_slots = scope == Scope::Slot;
         self.waiting.push_back(Entry {
             sequence,
             lane: lane_of(scope, key),

@@ -199,7 +199,11 @@ impl<L: Label, B: Buffer> Connection<L, B> {
                 }
             }
             Route::Ask { op, answer } => self.submit_request(driver, op, answer, may_write),
-            Route::Run(task) => {
+            Route::Run(mut task) => {
+                if let Some(difference) = task.difference.take() {
+                    let keyspace = driver.session().keyspace;
+                    driver.count_difference(keyspace, *difference);
+                }
                 if may_write && task.step().is_none_or(|step| step.may_write()) {
                     self.note_write(driver, None);
                 }
@@ -254,7 +258,8 @@ impl<L: Label, B: Buffer> Connection<L, B> {
             waits && op.carried_bytes() > QUEUED_BYTES_MAX
         } else {
             // A large write must not hold its turn among those of other clients while it waits in a lane.
-            large > 0 && !(self.keys.is_idle() && self.lanes.is_free_for(scope, &op, self.answers.window()))
+            (large > 0 && !(self.keys.is_idle() && self.lanes.is_free_for(scope, &op, self.answers.window())))
+                || !self.lanes.takes(scope)
         };
         if is_deferred || (large > 0 && !driver.may_write_large(self.answers.next_sequence(), large)) {
             self.deferred = Some(Deferred::Planned(Route::Ask { op, answer }, may_write));
@@ -286,6 +291,7 @@ impl<L: Label, B: Buffer> Connection<L, B> {
         let (scope, is_first) = (scope_of(driver), self.answers.count() == 0);
         if let Some(step) = task.step()
             && scope != Scope::Nothing
+            && self.lanes.takes(scope)
             && step.message_bytes() as usize <= QUEUED_BYTES_MAX
         {
             if driver.is_throttling() && step.may_write() {

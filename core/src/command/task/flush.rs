@@ -4,11 +4,15 @@
 use super::walk::Walk;
 use crate::base::{KeyspaceId, PartitionId};
 use crate::data::{Op, Page, PageEntry, Refusal, Reply};
+use crate::ring::{source_of, targets_of};
 use crate::value::Call;
 use alloc::{collections::VecDeque, vec::Vec};
 
 /// How often the deletion of a key is tried. On a disk that is nearly full, deletions wait for compaction.
 const TRIES: u8 = 30;
+
+/// The request for the step of a keyspace has this number plus that of the keyspace. Pages have that of their partition.
+const FIRST_STEP: u32 = 1 << 16;
 
 /// A key that a walk has listed.
 #[derive(Debug)]
@@ -43,7 +47,7 @@ impl Flush {
     /// What to ask next, in which keyspace and under which number. `is_idle`: no request is under way.
     pub fn pull(&mut self, is_idle: bool) -> Option<(KeyspaceId, u32, Op)> {
         if let Some(keyspace) = self.steps.pop() {
-            return Some((keyspace, 0, Op::call(Call::of(".flush", &[]))));
+            return Some((keyspace, FIRST_STEP + u32::from(keyspace.0), Op::call(Call::of(".flush", &[]))));
         }
         loop {
             let (keyspace, walk) = self.walks.last_mut()?;
@@ -69,8 +73,21 @@ impl Flush {
     pub fn on_reply(&mut self, number: u32, reply: Reply) -> Option<Reply> {
         let Some(mut deletion) = self.deleting.get_mut((u32::MAX - number) as usize).and_then(Option::take)
         else {
-            let Reply::Page(page) = reply else { return Some(reply) };
-            self.on_page(number, page);
+            match reply {
+                Reply::Page(page) => self.on_page(number, page),
+                // The sharding of the keyspace has begun since this was planned, or has ended.
+                Reply::Refused(Refusal::CrossSlot) if number >= FIRST_STEP => {
+                    let keyspace = KeyspaceId((number - FIRST_STEP) as u8);
+                    self.walks.insert(0, (keyspace, Walk::with_expired([source_of(keyspace).0])));
+                }
+                Reply::Refused(Refusal::Sharded(partition_count)) => {
+                    let (keyspace, walk) = self.walks.last_mut()?;
+                    *walk = Walk::with_expired(
+                        targets_of(*keyspace, partition_count).map(|partition| partition.0),
+                    );
+                }
+                reply => return Some(reply),
+            }
             return None;
         };
         match (deletion.refusal.take(), reply) {

@@ -2,10 +2,12 @@
 //! slot's whole partition.
 
 use super::walk::Walk;
+use crate::base::KeyspaceId;
 use crate::base::Slot;
 use crate::command::reply::Replies;
 use crate::data::{Op, Page};
 use crate::ring::slot_of;
+use crate::ring::{partition_of, target_of};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -24,6 +26,11 @@ impl SlotKeys {
     /// `walk` goes over the partition of the slot.
     pub fn new(walk: Walk, slot: Slot, wanted: Option<usize>) -> SlotKeys {
         SlotKeys { walk, slot, wanted, count: 0, found: Vec::new() }
+    }
+
+    pub(super) fn begin_again(&mut self, keyspace: KeyspaceId, partition_count: u16) {
+        let partition = target_of(keyspace, partition_of(self.slot, partition_count));
+        *self = SlotKeys::new(Walk::new([partition.0]), self.slot, self.wanted);
     }
 
     pub(super) fn pull(&mut self) -> Option<(u32, Op)> {

@@ -4,8 +4,10 @@
 //! Owners leave deleted and expired keys out of a page, but have to look at them first. A walk that is to find ten keys
 //! may therefore look at millions, so `SCAN` and `RANDOMKEY` also limit how many keys are looked at.
 
+use crate::base::KeyspaceId;
 use crate::base::PartitionId;
 use crate::data::{Op, Page, PageEntry};
+use crate::ring::{ClusterView, source_of, targets_of};
 use crate::value::{cursor_of, hash_at};
 use alloc::collections::VecDeque;
 use alloc::{sync::Arc, vec, vec::Vec};
@@ -86,8 +88,8 @@ pub struct ScanWalk {
     limit: u32,
     /// What a partition counts for, whatever it holds.
     partition_look: u32,
-    /// Whether its cursor leaves the partition out.
-    has_short_cursor: bool,
+    /// In a single keyspace: the place that it was given. Its cursor then leaves the partition out.
+    single_from: Option<(PartitionId, u32)>,
     /// The only partitions that it visits, sorted, and what its cursor adds to a place to name them.
     among: Option<(Arc<[PartitionId]>, u64)>,
 }
@@ -104,15 +106,33 @@ impl ScanWalk {
             look_left,
             limit,
             partition_look: PARTITION_LOOK,
-            has_short_cursor: false,
+            single_from: None,
             among: None,
         }
     }
 
-    /// The same in a single keyspace, which lies in `own`.
-    pub fn within(self, own: PartitionId) -> ScanWalk {
-        let at = self.at.and_then(|place| hash_at(place, own)).map(|hash| (own, hash));
-        ScanWalk { at, partition_count: own.0 + 1, has_short_cursor: true, ..self }
+    /// The same in the partitions in which a keyspace has keys.
+    pub fn within(self, view: &ClusterView, keyspace: KeyspaceId) -> ScanWalk {
+        if view.extension.was_single(keyspace) {
+            return self.among(view.partitions_of(keyspace).collect(), 0);
+        }
+        if !view.extension.is_single(keyspace) {
+            return self;
+        }
+        // A cursor behind the source may come from a node that knows of a switch. Only the source can say that it has ended.
+        let own = source_of(keyspace);
+        let at = self.at.map(|place| (own, hash_at(place, own).unwrap_or(u32::MAX)));
+        ScanWalk { at, partition_count: own.0 + 1, single_from: self.at, ..self }
+    }
+
+    /// Begins again in the targets, after its source has answered that the keyspace is sharded. The keys of a single keyspace
+    /// come in the order of their hashes, and its cursors name partition 0, so such a cursor passes over none of them. Returns
+    /// false if it was not a walk over a source.
+    pub fn begin_again(&mut self, keyspace: KeyspaceId, partition_count: u16) -> bool {
+        let Some(from) = self.single_from else { return false };
+        let walk = ScanWalk { at: Some(from), partition_count, single_from: None, among: None, ..*self };
+        *self = walk.among(targets_of(keyspace, partition_count).collect(), 0);
+        true
     }
 
     /// The same among these partitions, which are sorted. Its cursor is that of a place, plus `tag`.
@@ -165,9 +185,13 @@ impl ScanWalk {
     }
     /// Where the next call goes on, 0 for nowhere.
     pub fn cursor(&self) -> u64 {
-        let named = |partition| if self.has_short_cursor { PartitionId(0) } else { partition };
-        let tag = self.among.as_ref().map_or(0, |(_, tag)| *tag);
-        self.at.map_or(0, |(partition, hash)| cursor_of(named(partition), hash) + tag)
+        self.at.map_or(0, |(partition, hash)| self.cursor_at(partition, hash))
+    }
+
+    /// The cursor for a call that goes on at this place.
+    pub fn cursor_at(&self, partition: PartitionId, hash: u32) -> u64 {
+        let named = if self.single_from.is_some() { PartitionId(0) } else { partition };
+        cursor_of(named, hash) + self.among.as_ref().map_or(0, |(_, tag)| *tag)
     }
 }
 
@@ -201,6 +225,11 @@ impl RandomWalk {
             found: Vec::new(),
         }
     }
+    /// Forgets what it has found, and goes over these partitions instead.
+    pub fn begin_again(&mut self, partitions: impl IntoIterator<Item = u16>) {
+        *self = RandomWalk::new(partitions, self.dice);
+    }
+
     fn hash(&self) -> u32 {
         self.dice as u32
     }

@@ -7,7 +7,9 @@ use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId, ShardIndex};
 use crate::data::client::Refusal;
 use crate::data::store::{JournalId, Until, key, partitions_of};
 use crate::quorum::{Electorate, Plan, Purpose};
+use crate::ring::source_of;
 use crate::ring::{ClusterView, Durability, Folder, Keyspace, Mode, PartitionState};
+use crate::value::Phase;
 use crate::version::{Hlc, Resolve, SKEW_MS_MAX};
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -127,6 +129,28 @@ impl Context {
             && self.serves(id.partition)
             && self.has_journals(id.keyspace)
     }
+    /// Whether a journal serves no client: it has no slot, or the sharding of its keyspace is in a pause. A node can also fetch
+    /// the step that retires a source before it has the view of the switch.
+    #[inline]
+    pub fn is_closed(&self, id: JournalId) -> bool {
+        let extension = &self.view().extension;
+        extension.is_hidden(id.keyspace, id.partition)
+            || extension.is_paused(id.keyspace)
+            || self.is_retired(id)
+    }
+
+    /// Whether a journal is a source that was emptied after the switch.
+    #[inline]
+    pub fn is_retired(&self, id: JournalId) -> bool {
+        self.store.journal(id).state.summary.totals.phase == Phase::Retired
+    }
+
+    /// The refusal for a listing or a count of a source, once the view has the switch.
+    pub fn sharded_refusal(&self, id: JournalId) -> Option<Refusal> {
+        let is_left = self.view().extension.was_single(id.keyspace) && id.partition == source_of(id.keyspace);
+        is_left.then(|| Refusal::Sharded(self.view().topology.partition_count()))
+    }
+
     /// What happens to concurrent values in a keyspace.
     #[inline]
     pub fn resolve(&self, id: KeyspaceId) -> Resolve {

@@ -22,15 +22,18 @@ pub use merging::{Ack, Origin, refusal_of};
 use super::client::{Refusal, Reply, RequestId};
 use super::io::{Config, Counters, Outbox, Output, ToControl};
 use super::pending::{OpIds, PartId, Token};
+use super::relay::{Relay, Relayed};
 use super::store::{Miss, PageRange, PageResult, Paging, ReadResult, Store};
 use super::timers::{Timer, Timers};
 use super::timing::{PAUSE_MIN, SILENT_AFTER};
 use super::transport::{Peers, Transport};
+use crate::base::ShardIndex;
 use crate::base::trace::Trace;
 use crate::base::{Bug, Epoch, MemberId, Micros, Now, PartitionId, Random};
 use crate::message::{DataMessage, JournalPacket, OpId, PAGE_COUNT_MAX};
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView};
 use crate::version::{Hlc, Stamp};
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use alloc::{collections::VecDeque, sync::Arc};
 use bundles::Bundles;
@@ -287,6 +290,11 @@ impl Context {
         }
         self.reply(id, Reply::Refused(refusal));
     }
+    /// Hands something to another shard of this node, or to this one.
+    pub(super) fn relay(&mut self, to: ShardIndex, relayed: Relayed) {
+        self.out.push(Output::Relay(to, Box::new(Relay(relayed))));
+    }
+
     pub fn tell_control(&mut self, news: ToControl) {
         self.out.push(Output::Control(news));
     }

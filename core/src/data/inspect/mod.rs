@@ -67,8 +67,10 @@ pub fn gauged(cx: &Context) -> Counters {
             counters.tombstones += u64::from(tree.dead);
         }
     });
+    let is_counted =
+        |id: &JournalId| view.owns(id.partition) && !view.extension.is_hidden(id.keyspace, id.partition);
     for (id, journal) in
-        cx.store.journals().iter().filter(|(id, it)| view.owns(id.partition) && it.state.summary.is_imported)
+        cx.store.journals().iter().filter(|(id, it)| is_counted(id) && it.state.summary.is_imported)
     {
         let totals = journal.state.summary.totals;
         *live[usize::from(id.keyspace.0)].get_or_insert(0) += totals.keys;

@@ -1,9 +1,12 @@
 //! A client of this node that waits, what it has submitted, and the reply that it gets.
 
+use crate::base::KeyspaceId;
 use crate::base::{Bug, MemberId, Micros};
-use crate::data::calls::{ReplyKind, StepFacts, Transactions};
+use crate::data::calls::StepFacts;
 use crate::data::client::{Client, Presence, Refusal, Reply, RequestId};
 use crate::data::context::Context;
+use crate::data::relay::Relayed;
+use crate::data::relay::{ReplyKind, Transactions};
 use crate::data::store::JournalId;
 use crate::data::timing::wait_max;
 use crate::value::{Stop, Transaction, Verdict};
@@ -56,9 +59,40 @@ impl Caller {
     }
 
     pub fn refuse(self, cx: &mut Context, refusal: Refusal) {
-        if self.reply_kind != ReplyKind::Nothing {
-            cx.refuse(self.client, refusal);
+        match self.reply_kind {
+            ReplyKind::Nothing => {}
+            ReplyKind::Copier(_) => self.reply(cx, Reply::Refused(refusal)),
+            _ => cx.refuse(self.client, refusal),
         }
+    }
+
+    #[inline]
+    pub fn reply(self, cx: &mut Context, reply: Reply) {
+        match self.reply_kind {
+            ReplyKind::Copier(shard) => {
+                cx.relay(shard, Relayed::Reply { id: self.client, reply, write_rate: cx.write_rate() })
+            }
+            _ => cx.reply(self.client, reply),
+        }
+    }
+
+    /// Whether a client of the driver waits, and not this node itself.
+    #[inline]
+    pub fn is_client(&self) -> bool {
+        !matches!(self.reply_kind, ReplyKind::Nothing | ReplyKind::Copier(_))
+    }
+
+    /// Notes that the client of the requests in this range is gone.
+    pub fn on_hung_up(&mut self, first: RequestId, last: RequestId) {
+        if self.is_client() && (first..=last).contains(&self.client) {
+            self.presence = Presence::Gone;
+        }
+    }
+
+    /// Returns the client that [`Caller::new`] has taken.
+    pub fn to_client(self, keyspace: KeyspaceId) -> Client {
+        let Caller { client: id, came_at, request_time, presence, .. } = self;
+        Client { id, keyspace, came_at, deadline: came_at + request_time, since: None, presence }
     }
 
     /// Begins its request time again at that moment.
@@ -143,6 +177,7 @@ fn refusal_of(cx: &Context, id: JournalId, stop: Stop, full: &[MemberId]) -> Ref
             "an owner of the key does not know this command; finish the upgrade of the cluster",
         ),
         Stop::AnswerLost => Refusal::TryAgain("the answer to this read was lost between two nodes"),
+        Stop::Closed => Refusal::TryAgain("the leader of the journal knows another stage of its sharding"),
         Stop::DiskFull => cx.disk_full(full),
         Stop::TooLargeForDisk => Refusal::Storage(alloc::format!(
             "no space left on the disk of {} for so large a change and its answer; \

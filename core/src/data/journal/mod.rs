@@ -19,6 +19,7 @@
 //! | `execute` | runs transactions, and makes a step of their changes |
 //! | `inbox` | holds the requests at a leader, and carries each out once |
 //! | `client` | gets the transactions of this node's clients to a leader |
+//! | `rerouting` | holds transactions through a pause of sharding, and finds their journal afterwards |
 //! | `reads` | runs reads without a step |
 //! | `migrate` | imports the registers of format 1, and builds the trees that format 2 lacks |
 //! | `waiters` | wakes blocked clients |
@@ -38,6 +39,7 @@ mod migrate;
 mod parts;
 mod paxos;
 mod reads;
+mod rerouting;
 mod responder;
 mod schedule;
 mod upkeep;
@@ -49,20 +51,22 @@ pub use upkeep::ended_range;
 
 use super::calls::{StepFacts, transactions_of};
 use super::catch_up::{Progress, Standing};
-use super::client::{Client, MAY_BE_OLD, Op, Refusal, RequestId, Requester};
+use super::client::{Client, MAY_BE_OLD, Op, Reply, RequestId, Requester};
 use super::context::{Context, Envelope, Part};
 use super::io::StepJob;
 use super::pending::{PartId, Token};
+use super::relay::{ReplyKind, Transactions};
 use super::store::{JournalId, PageResult, ReadResult};
 use super::timers::Timer;
 use super::timing::IMPORT_TIMEOUT;
 use super::transport::heartbeat_pause;
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{BTreeSet, Epoch, MemberId, Micros, Order, PartitionId, Random};
+use crate::base::{KeyspaceId, ShardIndex};
 use crate::message::{Awaited, Decline, JournalMessage as Message, JournalPacket, JournalRequest};
 use crate::message::{KeyRange, OpId, RefusedWhy};
 use crate::ring::ClusterView;
-use crate::ring::is_of_slot;
+
 use crate::value::{Transaction, Version, WriteSet};
 use crate::version::{Hlc, Stamp};
 use alloc::{boxed::Box, vec::Vec};
@@ -95,19 +99,13 @@ impl Journals {
             let range = KeyRange { from, limit, with_expired };
             return self.parts.forwarder.list(cx, JournalId { partition, keyspace }, client, range);
         }
-        let key = op.key().map_or(&[][..], |key| key);
-        let id = JournalId { partition: cx.view().partition_of(keyspace, key), keyspace };
         if let Op::Wait(wait) = op {
-            return self.parts.waiters.park(cx, id, client.id, *wait);
-        }
-        let is_scattered = |transaction: &Transaction| {
-            !cx.view().extension.is_single(keyspace)
-                && (!is_of_slot(transaction.keys(), transaction.key())
-                    || (transaction.key() != key
-                        && cx.view().partition_of(keyspace, transaction.key()) != id.partition))
-        };
-        if op.transactions().iter().any(is_scattered) {
-            return cx.refuse(client.id, Refusal::CrossSlot);
+            let partition = cx.view().partition_of(keyspace, wait.keys.first().map_or(&[], |key| key));
+            // The driver has routed it by another view. Its client looks at the keys, and waits again.
+            return match cx.serves(partition) {
+                true => self.parts.waiters.park(cx, JournalId { partition, keyspace }, client.id, *wait),
+                false => cx.reply(client.id, Reply::Woken(false)),
+            };
         }
         let (transactions, reply_kind) = match transactions_of(op) {
             Ok(parsed) => parsed,
@@ -120,13 +118,70 @@ impl Journals {
         if may_write && client.may_have_moved_on(cx.now().wall) {
             return cx.refuse(client.id, MAY_BE_OLD);
         }
-        if transactions.len() > 1 && (may_write || is_sole_owner(cx, id.partition)) {
-            execute::prefetch(cx, id, &transactions);
-        }
         let submission = Submission { caller: Caller::new(client, reply_kind), transactions };
+        if let Some((id, submission)) = self.parts.rerouter.route(cx, keyspace, submission) {
+            self.begin(cx, id, submission, may_write);
+        }
+    }
+
+    /// Takes transactions that another shard has handed on.
+    pub fn on_relayed(
+        &mut self,
+        cx: &mut Context,
+        client: Client,
+        reply_kind: ReplyKind,
+        transactions: Transactions,
+    ) {
+        self.reroute(
+            cx,
+            client.keyspace,
+            Submission { caller: Caller::new(client, reply_kind), transactions },
+        );
+    }
+
+    /// Takes a call of the copier in the shard `from`.
+    pub fn on_copier_call(
+        &mut self,
+        cx: &mut Context,
+        from: ShardIndex,
+        client: Client,
+        (partition, transaction): (PartitionId, Transaction),
+    ) {
+        let (id, caller) = (
+            JournalId { partition, keyspace: client.keyspace },
+            Caller::new(client, ReplyKind::Copier(from)),
+        );
+        match check_majority(cx, partition) {
+            Ok(()) => {
+                self.parts.submit(cx, Some((id, Submission { caller, transactions: [transaction].into() })))
+            }
+            Err(refusal) => caller.refuse(cx, refusal),
+        }
+    }
+
+    /// Routes transactions again that are surely not done.
+    #[cold]
+    fn reroute(&mut self, cx: &mut Context, keyspace: KeyspaceId, mut submission: Submission) {
+        if !rerouting::renew(cx, &mut submission) {
+            return;
+        }
+        let Some((id, submission)) = self.parts.rerouter.route(cx, keyspace, submission) else { return };
+        let may_write = submission.transactions.iter().any(Transaction::may_write);
+        match cx.restriction(id.partition, true) {
+            Some(refusal) => submission.caller.refuse(cx, refusal),
+            None => self.begin(cx, id, submission, may_write),
+        }
+    }
+
+    /// Has a client's transactions run in their journal.
+    #[inline(always)] // Saves copies of the submission.
+    fn begin(&mut self, cx: &mut Context, id: JournalId, submission: Submission, may_write: bool) {
+        if submission.transactions.len() > 1 && (may_write || is_sole_owner(cx, id.partition)) {
+            execute::prefetch(cx, id, &submission.transactions);
+        }
         let Some(submission) = self.run_alone(cx, id, submission, may_write) else { return };
         match check_majority(cx, id.partition) {
-            Err(refusal) => cx.refuse(client.id, refusal),
+            Err(refusal) => submission.caller.refuse(cx, refusal),
             Ok(()) if may_write => self.parts.submit(cx, Some((id, submission))),
             Ok(()) if !self.paxos.is_behind(id) && reads::can_read(cx, id) => {
                 self.add_reader(id, Reader::Client(submission))
@@ -184,6 +239,7 @@ impl Journals {
     /// The client of these requests is gone.
     pub fn on_hung_up(&mut self, first: RequestId, last: RequestId) {
         self.parts.batcher.on_hung_up(first, last);
+        self.parts.rerouter.on_hung_up(first, last);
     }
 
     /// See [`super::Shard::want_feed`].
@@ -227,14 +283,15 @@ impl Journals {
                 parts.submit(cx, fallback);
             }
             Message::Answer { attempt, bytes } => {
-                let (due, internal) =
+                let (due, rest) =
                     parts.batcher.on_answer(cx, &mut self.paxos.leadership, from, attempt, &bytes);
                 parts.schedule.send_soon(due);
-                for verdict in internal {
+                for verdict in rest.internal {
                     if parts.indexer.on_verdict(&verdict) {
                         parts.index_next(cx);
                     }
                 }
+                rest.closed.into_iter().for_each(|submission| self.reroute(cx, keyspace, submission));
             }
             Message::Declined { attempt, why, may_be_done } => {
                 let (leadership, decline) = (&mut self.paxos.leadership, (attempt, why, may_be_done));
@@ -466,7 +523,14 @@ impl Journals {
             self.parts.batcher.revise(cx, &self.paxos.leadership, id);
         }
         self.paxos.notice_lag(cx, old);
-        self.plan_evictions(cx);
+        self.plan_sweeps(cx);
+        if old.is_some_and(|old| old.extension.single & !cx.view().extension.single != 0) {
+            self.parts.waiters.on_switch(cx);
+            self.parts.listener.on_switch(cx);
+        }
+        for (keyspace, submission) in self.parts.rerouter.take_resumed(cx) {
+            self.reroute(cx, keyspace, submission);
+        }
     }
 
     /// Only settings have changed for these sorted partitions. Their snapshots go on, and forks stay known.
@@ -493,7 +557,8 @@ impl Journals {
         self.parts.inbox.tick(cx);
         self.paxos.tick(cx, &mut self.parts);
         self.parts.upkeep.begin_sweeps(cx, &|cx, id| self.paxos.leadership.is_expected_here(cx, id));
-        self.plan_evictions(cx);
+        self.plan_sweeps(cx);
+        self.parts.rerouter.tick(cx);
         for id in migrate::due_imports(cx, &|id| self.parts.upkeep.paused_until(id)) {
             self.parts.upkeep.pause(id, now + IMPORT_TIMEOUT);
             self.paxos.leadership.nudge(cx, id, cx.store.journal(id).applied().index + 1);
@@ -504,9 +569,11 @@ impl Journals {
         self.parts.backlog.tick(now);
     }
 
-    fn plan_evictions(&mut self, cx: &mut Context) {
+    /// Plans the evictions of caches, and the emptying of hidden journals.
+    fn plan_sweeps(&mut self, cx: &mut Context) {
         let is_led = |cx: &Context, id| self.paxos.leadership.is_expected_here(cx, id);
-        for id in self.parts.upkeep.plan_evictions(cx, self.parts.executor.quotas_mut(), &is_led) {
+        let evicting = self.parts.upkeep.plan_evictions(cx, self.parts.executor.quotas_mut(), &is_led);
+        for id in evicting.into_iter().chain(self.parts.upkeep.plan_emptying(cx, &is_led)) {
             self.paxos.on_nudge(cx, &mut self.parts, id, 0);
         }
     }
@@ -557,8 +624,12 @@ impl Journals {
 
     #[inline]
     pub fn op_count(&self) -> usize {
-        let Parts { batcher, forwarder, reads, .. } = &self.parts;
-        self.paxos.op_count() + batcher.op_count() + forwarder.op_count() + reads.op_count()
+        let Parts { batcher, forwarder, rerouter, reads, .. } = &self.parts;
+        self.paxos.op_count()
+            + batcher.op_count()
+            + forwarder.op_count()
+            + rerouter.op_count()
+            + reads.op_count()
     }
 
     /// Checks the invariants of its parts, and those between them.

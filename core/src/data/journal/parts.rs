@@ -8,6 +8,7 @@ use super::inbox::Inbox;
 use super::migrate::{Importer, Indexer};
 use super::paxos::{Committed, StateMachine};
 use super::reads::{ReadOutcome, Reader, Reads};
+use super::rerouting::Rerouter;
 use super::responder::Responder;
 use super::schedule::Schedule;
 use super::upkeep::Upkeep;
@@ -30,6 +31,7 @@ pub struct Parts {
     pub inbox: Inbox,
     pub batcher: Batcher,
     pub forwarder: Forwarder,
+    pub rerouter: Rerouter,
     pub reads: Reads,
     pub importer: Importer,
     pub indexer: Indexer,
@@ -48,6 +50,7 @@ impl Parts {
             inbox: Inbox::default(),
             batcher: Batcher::new(nonce),
             forwarder: Forwarder::default(),
+            rerouter: Rerouter::default(),
             reads: Reads::new(),
             importer: Importer::new(),
             indexer: Indexer::default(),

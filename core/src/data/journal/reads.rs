@@ -166,8 +166,12 @@ impl Reads {
             // It has waited for this node's work, which is no silence.
             submission.caller.renew(cx, cx.now().mono);
         }
-        // The records may have been dropped, or show only a part of a step.
-        if !cx.owns(id.partition) || cx.is_refilling() || cx.store.journal(id).applying.is_some() {
+        // The records may have been dropped, show only a part of a step, or be outdated by those of other journals.
+        if !cx.owns(id.partition)
+            || cx.is_refilling()
+            || cx.store.journal(id).applying.is_some()
+            || cx.is_closed(id)
+        {
             return reader.give_up(cx, id);
         }
         if let Reader::List(to, range) = reader {
@@ -273,12 +277,14 @@ impl Reads {
         cx.read_page(range, Paging::ByHash, self.listings.add((to, keys, cx.store.generation_of(to.id))));
     }
 
-    /// Answers a listing with its page, unless the records were replaced meanwhile.
+    /// Answers a listing with its page, unless the records were replaced or retired meanwhile.
     pub fn on_page(&mut self, cx: &mut Context, responder: &mut Responder, token: Token, page: PageResult) {
         cx.transport.end_wait(DiskWait::Read, true);
         let (to, KeyRange { from, with_expired, .. }, generation) = self.listings.take(token);
-        let Some(page) =
-            page.ok().filter(|_| cx.store.generation_of(to.id) == generation).map(HashPage::from)
+        let Some(page) = page
+            .ok()
+            .filter(|_| cx.store.generation_of(to.id) == generation && !cx.is_retired(to.id))
+            .map(HashPage::from)
         else {
             return decline(cx, to, RefusedWhy::Storage);
         };

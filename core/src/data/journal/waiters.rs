@@ -253,6 +253,15 @@ impl Waiters {
         }
     }
 
+    /// A keyspace has switched to its targets. The waiters of its source look again, and then wait there.
+    pub fn on_switch(&mut self, cx: &mut Context) {
+        let is_left =
+            |parked: &Parked| parked.topics.iter().any(|(id, ..)| cx.sharded_refusal(*id).is_some());
+        let waiters =
+            self.parked.iter().filter(|(_, parked)| is_left(parked)).map(|(waiter, _)| *waiter).collect();
+        self.release_all(cx, waiters, false);
+    }
+
     fn wake_everywhere(&mut self, cx: &mut Context, topic @ (id, hash, kind): Topic, count: u64) {
         for (member, _) in self.watchers.get(&topic).into_iter().flatten() {
             cx.send_journal(id, *member, 0, Message::Wake { hash, kind, count });

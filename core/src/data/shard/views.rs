@@ -2,6 +2,7 @@
 
 use super::Shard;
 use crate::base::{KeyspaceId, PartitionId};
+use crate::data::Progress;
 use crate::data::catch_up::Standing;
 use crate::data::context::IN_FLIGHT_MAX;
 use crate::data::inspect;
@@ -32,6 +33,11 @@ impl Shard {
     /// What it still lacks.
     pub fn standing(&self) -> Standing {
         self.parts.standing(&self.cx)
+    }
+
+    /// How far it has come with the copy of a single keyspace, if it runs the copier.
+    pub fn copy_progress(&self) -> Option<Progress> {
+        self.parts.copier.progress(&self.cx)
     }
 
     /// Sizes and counts of its engine.

@@ -200,7 +200,7 @@ impl Store {
         let end = side.applied.index.max(state.applied.index) + 1;
         let steps = (state.applied.index + 1 - state.kept_count, end.min(journal.last_index() + 1));
         let freed_bytes = state.summary.totals.bytes + state.kept_bytes;
-        if state.summary.totals.keys > 0 {
+        if state.summary.totals.has_records() {
             let (from, to) = records_range(id, state.copy);
             self.batch.delete_range(&from, &to);
         }

@@ -26,6 +26,7 @@ use crate::base::{
 use crate::lsm::{self, BlockCache, Db, ScanRange, Ticket};
 use crate::message::{Ballot, JournalHistory as History, Step, StepId, Summary};
 use crate::storage::Storage;
+use crate::value::Phase;
 use crate::value::{Held, Totals, element_in, end_record, field_end_record, key_in};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};
@@ -368,10 +369,11 @@ pub(super) fn verify(
     // The stored place may be before the first entry.
     totals.first_field_end = totals.first_field_end.min(stored.first_field_end);
     let last_id = totals.last_id.max(stored.last_id);
-    let Totals { expired, evicted, first_end, .. } = stored;
-    let is_right = Totals { expired, evicted, first_end, last_id, ..totals } == stored
+    let Totals { expired, evicted, first_end, phase, .. } = stored;
+    let is_right = Totals { expired, evicted, first_end, last_id, phase, ..totals } == stored
         && (totals.expiring == 0 || stored.first_end <= totals.first_end);
-    match is_right && balance == 0 {
+    // The copier brings the elements of a collection later than its key.
+    match is_right && (balance == 0 || phase == Phase::Filling) {
         true => Ok(sum),
         false => Err(unreadable(
             &state_key(id),

@@ -331,7 +331,8 @@ impl World {
                     }
                 }
                 Output::Control(ToControl::Report(report)) => self.reports.push((me, report)),
-                Output::Control(_) => {}
+                Output::Control(_) | Output::Difference(..) => {}
+                Output::Relay(_, relay) => shard.handle(now, Input::Relay(relay)),
                 Output::Feed(feed) => self.feed.push((me, feed)),
                 Output::Unreadable { error, .. } => panic!("{me} cannot read its disk: {error}"),
             }

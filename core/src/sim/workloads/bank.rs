@@ -11,6 +11,7 @@ use crate::base::{BTreeMap, KeyspaceId, Micros, Random, Reader, Writer};
 use crate::command::{Lanes, Moment, Scope, Start, Work};
 use crate::data::{Audit, Op, Reply, call_from_script, read_cell, version_of};
 use crate::ring::ClusterView;
+use crate::ring::SameSlot;
 use crate::sim::checkers::{ACCOUNT_COUNT, Check, Ledger, Transfer};
 use crate::sim::cluster::{Audits, Timer};
 use crate::sim::verdict::Checker;
@@ -124,13 +125,16 @@ pub struct Teller;
 
 impl Interpreter for Teller {
     fn run(&mut self, script: &Script, draft: &mut Draft<'_>) -> Result<Bytes, Bytes> {
+        let slot = &mut SameSlot::default();
         if let ([key], Some(&[a, b, c, d])) = (&script.keys[..], script.words.first().map(|word| &word[..])) {
             // The change comes first, so that it has to be taken back when the script becomes a job.
-            call_from_script(script, draft, Call::of("incr", &[key])).map(drop).map_err(|_| Bytes::new())?;
+            call_from_script(script, slot, draft, Call::of("incr", &[key]))
+                .map(drop)
+                .map_err(|_| Bytes::new())?;
             return work(draft, u32::from_le_bytes([a, b, c, d])).map(|()| Bytes::new());
         }
         if let Some(&[bank]) = script.words.first().map(|word| &word[..]) {
-            let all = call_from_script(script, draft, read_of(bank.into())).ok().and_then(Result::ok);
+            let all = call_from_script(script, slot, draft, read_of(bank.into())).ok().and_then(Result::ok);
             let mut answer = Vec::new();
             all.ok_or(Bytes::new())?.encode(&mut Writer(&mut answer));
             return Ok(answer.into());
@@ -141,7 +145,7 @@ impl Interpreter for Teller {
         let (bank, transfer) =
             (usize::from(bank), Transfer { from: from.into(), to: to.into(), amount: amount.into() });
         let mut run =
-            |call| call_from_script(script, draft, call).ok().and_then(Result::ok).ok_or(Bytes::new());
+            |call| call_from_script(script, slot, draft, call).ok().and_then(Result::ok).ok_or(Bytes::new());
         let balance = run(Call::of("get", &[&key(bank, Some(transfer.from))]))?;
         let mut answer = Bytes::new();
         if balance_of(balance.as_bytes()) - transfer.amount >= BALANCE_MIN {

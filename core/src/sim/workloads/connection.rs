@@ -19,6 +19,7 @@ use crate::data::{Op, Reply, Request, Since};
 use crate::ring::ClusterView;
 use crate::sim::cluster::Cluster;
 use crate::sim::script::NodeIndex;
+use crate::value::Difference;
 use alloc::{sync::Arc, vec::Vec};
 
 /// What a connection uses of its node during one call.
@@ -72,6 +73,8 @@ pub struct Client {
     pub owes_hang_up: bool,
     /// Its answers often find no room.
     pub lacks_room: bool,
+    /// How many of its commands were counted for the preflight of sharding when they were planned.
+    pub difference_count: u64,
     task: Option<(u32, RunningTask)>,
 }
 
@@ -260,6 +263,10 @@ impl Driver for SimDriver<'_, '_> {
     }
 
     fn finish(&mut self, _: &mut Task) {}
+
+    fn count_difference(&mut self, _: KeyspaceId, _: Difference) {
+        self.client.difference_count += 1;
+    }
 }
 
 impl Limits for SimDriver<'_, '_> {

@@ -405,6 +405,7 @@ impl World {
                 Output::Feed(shard, feed) => {
                     self.each_workload(|workload, cx| workload.on_feed(cx, at, shard, &feed))
                 }
+                Output::Difference(..) => {}
                 Output::Notice(Notice::Left) => end = Some(String::new()),
                 Output::Notice(Notice::Refused(reason)) => end = Some(reason),
                 Output::Notice(_) => {}

@@ -112,7 +112,11 @@ impl Query<'_> {
 }
 
 fn check_keyspace(draft: &Draft<'_>) -> Done {
-    if draft.has_all_keys { Ok(()) } else { Err(NOT_SINGLE) }
+    match (draft.has_all_keys, draft.is_lone_call) {
+        (true, _) => Ok(()),
+        (false, true) => Err(Stop::CrossSlot.into()),
+        (false, false) => Err(NOT_SINGLE),
+    }
 }
 
 fn answer(run: &mut Run<'_, '_>, keys: &[Bytes]) -> Done {
@@ -139,6 +143,7 @@ fn briefly(run: &mut Run<'_, '_>, command: fn(&mut Run<'_, '_>) -> Done) -> Done
 
 /// `KEYS` by itself. After [`Stop::TooLarge`] its client walks instead, which needs no agreed time either.
 fn few_keys(run: &mut Run<'_, '_>) -> Done {
+    check_keyspace(run.draft)?;
     let totals = run.draft.latest().totals;
     match (totals.keys <= LISTED_COUNT_MAX && totals.bytes <= LISTED_BYTES_MAX).then(|| keys(run)) {
         None | Some(Err(Fail::Stop(Stop::NoTime))) => Err(Stop::TooLarge.into()),

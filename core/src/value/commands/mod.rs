@@ -37,6 +37,7 @@ mod stream;
 mod string;
 
 mod additions;
+mod copying;
 mod loading;
 mod whole;
 
@@ -45,6 +46,8 @@ pub use available::{Available, KvOptions};
 pub use call::{Call, Waiting};
 pub use chunks::{CHUNK_BYTES, OVERSIZED, is_oversized, without_zeros};
 pub use collection::Shape;
+pub(super) use copying::is_of_copier;
+pub use copying::{barrier_call, copied_totals, copy_calls};
 pub use definition::{Definition, Effect, Split};
 pub use key_spec::{Begin, End, KeySpec};
 pub use kv::version_text;
@@ -55,7 +58,7 @@ pub use run::integer;
 pub use stream::news::{News, StreamState};
 pub use stream::rows::{groups_cursor, is_group_row};
 
-const TABLES: [&[Definition]; 15] = [
+const TABLES: [&[Definition]; 16] = [
     string::COMMANDS,
     hash::COMMANDS,
     list::COMMANDS,
@@ -71,6 +74,7 @@ const TABLES: [&[Definition]; 15] = [
     listing::COMMANDS,
     whole::COMMANDS,
     loading::COMMANDS,
+    copying::COMMANDS,
 ];
 
 #[cfg(test)]

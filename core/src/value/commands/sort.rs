@@ -17,6 +17,7 @@ use super::score::Score;
 use super::sorted_set::SortedSet;
 use crate::base::hash_tag;
 use crate::value::{ANSWER_BYTES_MAX, BYTES_IN_UNIT, Draft, Kind, Stop};
+use crate::value::{Cause, Difference};
 use alloc::{format, vec::Vec};
 use bytes::Bytes;
 use core::ops::Range;
@@ -62,7 +63,11 @@ impl<'a> Pattern<'a> {
             return Ok(if text == b"#" && option == "GET" { Pattern::Element } else { Pattern::Nothing });
         };
         let (before, rest) = (&text[..star], &text[star + 1..]);
-        if !draft.has_all_keys && hash_tag(before) != Some(hash_tag(key).unwrap_or(key)) {
+        let is_of_other_slots = hash_tag(before) != Some(hash_tag(key).unwrap_or(key));
+        if is_of_other_slots && draft.has_all_keys {
+            let example = [0, at].map(|at| Some(args.shared(at)));
+            draft.note_difference(Difference { cause: Cause::Pattern, command: args.name, example });
+        } else if is_of_other_slots {
             let why = "denied in Cluster mode when keys formed by the pattern may be in different slots. Put the key's {tag} before \
                 the *, or use a keyspace that was created with --single";
             return Err(Fail::Error(format!("ERR {option} option of SORT {why}").into()));

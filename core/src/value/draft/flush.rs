@@ -29,7 +29,7 @@ pub struct Flushing {
 impl Draft<'_> {
     /// Deletes all keys, also those that have expired.
     pub(in crate::value) fn flush(&mut self) -> Result<(), Stop> {
-        let Totals { keys, bytes, last_id, expired, evicted, .. } = self.latest.totals;
+        let Totals { keys, bytes, .. } = self.latest.totals;
         if keys == 0 {
             return Ok(());
         }
@@ -38,10 +38,18 @@ impl Draft<'_> {
         if (is_small || flushing.is_followed) && self.try_flush_by_name(flushing)? {
             return Ok(());
         }
-        self.latest.remove(Span::of_all_records());
-        self.latest.freed_bytes += bytes;
-        self.latest.totals = Totals { last_id, expired, evicted, ..Totals::default() };
+        self.remove_all();
         Ok(())
+    }
+
+    /// Removes all records as one span, if there are any.
+    pub fn remove_all(&mut self) {
+        let totals @ Totals { bytes, last_id, expired, evicted, .. } = self.latest.totals;
+        if totals.has_records() {
+            self.latest.remove(Span::of_all_records());
+            self.latest.freed_bytes += bytes;
+            self.latest.totals = Totals { last_id, expired, evicted, ..Totals::default() };
+        }
     }
 
     /// Returns false, and has changed nothing, if the names exceed a limit or cannot be read. They get half

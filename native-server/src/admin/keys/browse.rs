@@ -12,7 +12,7 @@ use crate::admin::state::Admin;
 use crate::api::collection::{Found, Page, found_in, page_op};
 use crate::api::elements::OwnedWord;
 use crate::command::rights::permit_named;
-use crate::command::{ScanWalk, cursor_of, place_of, refusal_message};
+use crate::command::{ScanWalk, place_of, refusal_message};
 use crate::shared::access::{KeyUse, Login};
 use axum::Extension;
 use axum::extract::State;
@@ -82,17 +82,23 @@ pub async fn keys(
     };
     let (mut found, mut bytes, mut pairs, mut cursor) = (Vec::new(), 0, 0, 0);
     'walks: for _ in 0..WALK_COUNT_MAX {
-        let mut walk = ScanWalk::new(Some(at), partition_count, WALK_KEY_COUNT);
+        let mut walk = ScanWalk::new(Some(at), partition_count, WALK_KEY_COUNT).within(&view, keyspace);
         while let Some(op @ Op::Scan { partition, .. }) = walk.pull() {
             let entries = match admin.ask_one(keyspace, op).await {
                 Reply::Page(page) => walk.on_page(page),
+                Reply::Refused(Refusal::Sharded(count)) => {
+                    if !walk.begin_again(keyspace, count) {
+                        return refused(&admin, &Refusal::Sharded(count));
+                    }
+                    continue;
+                }
                 Reply::Refused(refusal) => return refused(&admin, &refusal),
                 _ => return bad("internal error: unexpected reply from a shard"),
             };
             // Keys of one hash stay together, for a cursor cannot lie between them.
             for alike in entries.chunk_by(|one, other| one.hash == other.hash) {
                 if found.len() >= KEY_COUNT || bytes >= KEY_BYTES || pairs >= PAIR_COUNT_MAX {
-                    cursor = cursor_of(partition, alike[0].hash);
+                    cursor = walk.cursor_at(partition, alike[0].hash);
                     break 'walks;
                 }
                 pairs += pattern.len() * alike[0].key.len();
@@ -121,11 +127,8 @@ fn progress(view: &ClusterView, keyspace: KeyspaceId, cursor: u64) -> f64 {
     let count = view.topology.partition_count();
     let Some((partition, hash)) = place_of(cursor, count).filter(|_| cursor != 0) else { return 1.0 };
     let passed = f64::from(partition.0) + f64::from(hash) / f64::from(u32::MAX);
-    if view.extension.is_single(keyspace) {
-        (passed - f64::from(view.partition_of(keyspace, b"").0)).clamp(0.0, 1.0)
-    } else {
-        passed / f64::from(count)
-    }
+    // The cursors of a single keyspace name partition 0.
+    if view.extension.is_single(keyspace) { passed.min(1.0) } else { passed / f64::from(count) }
 }
 
 /// `GET /key?key=K&reverse=1&bytes=N&cursor=C`.

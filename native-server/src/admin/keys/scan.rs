@@ -9,7 +9,7 @@ use crate::admin::http::response::{bad, problem};
 use crate::admin::state::Admin;
 use crate::api::collection::{Found, described, found_in, page_op};
 use crate::api::entry::{Entry, read_entries, write_entry};
-use crate::command::{ScanWalk, cursor_of, reply_bytes};
+use crate::command::{ScanWalk, reply_bytes};
 use crate::shared::access::{KeyUse, Login};
 use axum::body::Bytes as Body;
 use axum::extract::{Query, State};
@@ -119,20 +119,27 @@ pub async fn scan(
     let Some(at) = crate::command::place_of(query.cursor, partition_count) else {
         return bad("invalid cursor");
     };
-    let mut walk = ScanWalk::new(Some(at), partition_count, limit).through_all();
+    let mut walk = ScanWalk::new(Some(at), partition_count, limit).within(&view, keyspace).through_all();
     let (mut body, mut room, mut read_count, mut cut) =
         (Vec::new(), Room::new(&admin), SCAN_READS_START, None);
     while let Some(op) = walk.pull().filter(|_| body.len() < SCAN_BYTES_MAX) {
         let Op::Scan { partition, .. } = op else { break };
         let entries = match admin.ask_one(keyspace, op).await {
             Reply::Page(page) => walk.on_page(page),
+            Reply::Refused(Refusal::Sharded(count)) => {
+                if !walk.begin_again(keyspace, count) {
+                    return refused(&admin, &Refusal::Sharded(count));
+                }
+                body.clear();
+                continue;
+            }
             Reply::Refused(refusal) => return refused(&admin, &refusal),
             _ => return bad("internal error: unexpected reply from a shard"),
         };
         let mut rest = &entries[..];
         while let Some(last) = rest.get(read_count - 1).or(rest.last()) {
             if body.len() >= SCAN_BYTES_MAX {
-                cut = Some(cursor_of(partition, rest[0].hash));
+                cut = Some(walk.cursor_at(partition, rest[0].hash));
                 break;
             }
             // Keys of one hash stay together, for a cursor cannot lie between them.

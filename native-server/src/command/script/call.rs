@@ -20,6 +20,7 @@ use kvorum_core::base::KeyspaceId;
 use kvorum_core::command::check_wait_arguments;
 use kvorum_core::command::{begin_answer, script_call};
 use kvorum_core::data::{Refusal, call_from_script};
+use kvorum_core::ring::SameSlot;
 use kvorum_core::value::{self, Call, Draft, Interpreter, Item, Response, Stop};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -134,6 +135,7 @@ impl Lua<'_> {
             is_read_only: flags & IS_READ_ONLY != 0,
             user,
             has_used_other_key: false,
+            slot: SameSlot::default(),
             stop: None,
             lua: self,
             publications,
@@ -181,6 +183,7 @@ struct Commands<'a, 'd> {
     is_read_only: bool,
     user: Option<Arc<User>>,
     has_used_other_key: bool,
+    slot: SameSlot,
     /// Why the transaction does nothing.
     stop: Option<Stop>,
     lua: &'a Lua<'a>,
@@ -272,11 +275,12 @@ impl Commands<'_, '_> {
         }
     }
     fn call(&mut self, call: Call) -> Result<Response, CommandError> {
-        let done = call_from_script(self.call, self.draft, call).and_then(|done| {
-            match done.as_ref().map_or(0, Response::byte_count) {
-                bytes if bytes > MEMORY_MAX => Err(Stop::TooLarge),
-                bytes => self.draft.charge(units_of(bytes)).map(|()| done),
-            }
+        let done = call_from_script(self.call, &mut self.slot, self.draft, call).and_then(|done| match done
+            .as_ref()
+            .map_or(0, Response::byte_count)
+        {
+            bytes if bytes > MEMORY_MAX => Err(Stop::TooLarge),
+            bytes => self.draft.charge(units_of(bytes)).map(|()| done),
         });
         match self.unless_stopped(done)? {
             Ok(response) => Ok(response),

@@ -15,8 +15,11 @@ use crate::peer::{AddressBook, Greeting, Reach};
 use crate::shared::feed::event_classes;
 use crate::shared::member_states::KeyCounts;
 use crate::shared::recipient::Address;
+use kvorum_core::base::{KeyspaceId, Micros};
 use kvorum_core::data::{Counters, Standing, Throttle};
+use kvorum_core::node::Preflight;
 use kvorum_core::ring::{ClusterView, Disks, Topology};
+use kvorum_core::value::Difference;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
@@ -81,6 +84,8 @@ pub struct Shared {
     pub(in crate::reactor) throttle: Mutex<Throttle>,
     /// Errors by code, and the rate of commands.
     pub stats: Stats,
+    /// The commands that sharding would change, with times of the monotonic clock.
+    pub preflight: Mutex<Preflight>,
     /// Whether the node was paused, for those who ask from outside the data threads.
     pub pauses: PauseWatch,
     /// How long log syncs took.
@@ -140,6 +145,7 @@ impl Shared {
             transit: Transit::default(),
             throttle: Mutex::default(),
             stats: Stats::default(),
+            preflight: Mutex::new(Preflight::new(clock.now().mono)),
             pauses: PauseWatch::new(clock.now()),
             sync_times: Arc::default(),
             events,
@@ -287,6 +293,11 @@ impl Shared {
     /// Why the node could not go on.
     pub fn failure(&self) -> Option<String> {
         self.fatal.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Counts a command of a single keyspace that sharding would change.
+    pub fn count_difference(&self, now: Micros, keyspace: KeyspaceId, difference: &Difference) {
+        self.preflight.lock().unwrap_or_else(PoisonError::into_inner).count(now, keyspace, difference);
     }
 
     /// Has a client look into its inbox.

@@ -273,6 +273,10 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
                     }
                 }
                 Output::Control(word) => self.cx.out.control.push(told(word)),
+                Output::Relay(to, relay) => self.cx.out.tell_shard(to.0.into(), Input::Relay(relay)),
+                Output::Difference(keyspace, difference) => {
+                    self.cx.shared.count_difference(now.mono, keyspace, &difference)
+                }
             }
         }
         if !self.shards.misses.is_empty() {

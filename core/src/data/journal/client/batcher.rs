@@ -10,10 +10,10 @@
 //! the turn.
 
 use super::attempts::State;
+use super::request::Unanswered;
 use super::request::{AfterDecline, Request};
 use crate::base::Micros;
 use crate::base::trace::{Answered, Ended, Verb};
-use crate::data::calls::ReplyKind;
 use crate::data::client::{Presence, Refusal, RequestId, Requester};
 use crate::data::context::Context;
 use crate::data::journal::caller::{Caller, Submission, WAITED_TOO_LONG};
@@ -23,7 +23,7 @@ use crate::data::store::{ByJournal, JournalId};
 use crate::data::timing::GATHER_MAX;
 use crate::data::transport::Outstanding;
 use crate::message::{Decline, OpId};
-use crate::value::{Answers, REQUEST_BYTES_MAX, Verdict};
+use crate::value::{Answers, REQUEST_BYTES_MAX};
 use crate::version::Actor;
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
@@ -77,7 +77,7 @@ impl Batcher {
     #[must_use]
     pub fn submit(&mut self, cx: &mut Context, id: JournalId, submission: Submission) -> Option<JournalId> {
         if submission.message_bytes() > REQUEST_BYTES_MAX {
-            cx.refuse(submission.caller.client, Refusal::StepTooLarge);
+            submission.caller.refuse(cx, Refusal::StepTooLarge);
             return None;
         }
         let (queue, deadline) = (self.journals.get_mut(id), submission.caller.deadline(cx));
@@ -110,7 +110,7 @@ impl Batcher {
                 || (callers.len() < TRANSACTION_COUNT_MAX && bytes + next <= GATHERED_BYTES_MAX))
             && let Some(Submission { mut caller, transactions: batch }) = queue.waiting.pop_front()
         {
-            if cx.trace.on() && caller.reply_kind != ReplyKind::Nothing {
+            if cx.trace.on() && caller.is_client() {
                 cx.trace_vote(
                     op,
                     Requester::Client(caller.client),
@@ -137,8 +137,7 @@ impl Batcher {
         queue.tick(cx, leadership);
     }
 
-    /// Takes a leader's answer, and replies to the clients. Also returns the verdicts of the transactions
-    /// that this node has submitted itself.
+    /// Takes a leader's answer, and replies to the clients. Also returns what no client is told.
     #[must_use]
     pub fn on_answer(
         &mut self,
@@ -147,11 +146,11 @@ impl Batcher {
         from: ReplyTo,
         attempt: u32,
         bytes: &Bytes,
-    ) -> (Option<JournalId>, Vec<Verdict>) {
+    ) -> (Option<JournalId>, Unanswered) {
         let (queue, now) = (self.journals.get_mut(from.id), cx.now().mono);
         let sent = queue.request.as_ref().and_then(|request| request.attempts.get(from, attempt));
         let Some((sent_at, Ok(answers))) = sent.map(|it| (it.at, Answers::decode(bytes))) else {
-            return (None, Vec::new());
+            return (None, Unanswered::default());
         };
         cx.peers.answered(from.member, now.since(sent_at));
         cx.trace_answered(from.op, from.member, Answered::Ack);
@@ -287,11 +286,7 @@ impl Batcher {
 
     /// The client of these requests is gone. They run all the same, unless they are long and have to wait.
     pub fn on_hung_up(&mut self, first: RequestId, last: RequestId) {
-        let mark = |caller: &mut Caller| {
-            if (first..=last).contains(&caller.client) {
-                caller.presence = Presence::Gone;
-            }
-        };
+        let mark = |caller: &mut Caller| caller.on_hung_up(first, last);
         for (_, id) in self.ops.iter() {
             let Queue { waiting, request, .. } = self.journals.get_mut(*id);
             request.iter_mut().flat_map(Request::callers_mut).for_each(mark);

@@ -5,12 +5,13 @@
 use super::attempts::{Attempts, State};
 use crate::base::Micros;
 use crate::base::trace::{Answered, Ended, Verb};
-use crate::data::calls::{ReplyKind, StepFacts, Transactions};
+use crate::data::calls::StepFacts;
 use crate::data::client::{Client, Page, PageEntry, Refusal, Reply, Requester};
 use crate::data::context::Context;
 use crate::data::journal::caller::{Caller, Replier, Submission};
 use crate::data::journal::paxos::{ReplyTo, check_majority, is_unused, nearest};
 use crate::data::pending::Ops;
+use crate::data::relay::{ReplyKind, Transactions};
 use crate::data::store::JournalId;
 use crate::data::transport::{Health, Outstanding};
 use crate::message::{JournalMessage as Message, KeyRange, OpId};
@@ -52,7 +53,7 @@ impl Forwarder {
             return cx
                 .reply(client.id, Reply::Page(Page { entries: Vec::new(), next_hash: None, looked_at: 0 }));
         }
-        match check_majority(cx, id.partition) {
+        match cx.sharded_refusal(id).map_or_else(|| check_majority(cx, id.partition), Err) {
             Ok(()) => _ = self.begin(cx, id, Caller::new(client, ReplyKind::Read), Query::List(range)),
             Err(refusal) => cx.refuse(client.id, refusal),
         }
@@ -81,12 +82,20 @@ impl Forwarder {
         let Forward { caller, query, attempts } = self.0.get_mut(op)?;
         let id = attempts.take_tick(cx).then_some(attempts.id)?;
         caller.renew(cx, attempts.worked_at(cx));
-        if caller.deadline(cx) <= cx.now().mono {
-            caller.refuse(cx, Refusal::NoQuorum { answered: 0, needed: cx.votes_needed(id.partition) });
+        // A listing waits through a pause, which is no silence.
+        let is_closed = matches!(query, Query::List(_)) && cx.is_closed(id);
+        if is_closed && cx.view().extension.is_paused(id.keyspace) {
+            caller.renew(cx, cx.now().mono);
+        }
+        let is_late = caller.deadline(cx) <= cx.now().mono;
+        let late =
+            || is_late.then(|| Refusal::NoQuorum { answered: 0, needed: cx.votes_needed(id.partition) });
+        if let Some(refusal) = cx.sharded_refusal(id).filter(|_| is_closed).or_else(late) {
+            caller.refuse(cx, refusal);
             self.0.remove(op);
             return None;
         }
-        if attempts.holder(cx).is_some() {
+        if is_closed || attempts.holder(cx).is_some() {
             return None;
         }
         let mut owners = nearest(cx, cx.electorate(id.partition).voting_members());

@@ -6,15 +6,18 @@
 use super::attempts::{Attempt, Attempts, State};
 use crate::base::trace::Answered;
 use crate::base::{Bug, MemberId, Members, Micros};
-use crate::data::calls::{ReplyKind, StepFacts};
+use crate::data::calls::StepFacts;
 use crate::data::client::{Presence, Refusal};
 use crate::data::context::Context;
+use crate::data::journal::caller::Submission;
 use crate::data::journal::caller::{Caller, Replier, Verdicts, refusal_for};
 use crate::data::journal::inbox::texts_of;
 use crate::data::journal::paxos::{Leadership, ReplyTo, candidates};
+use crate::data::relay::ReplyKind;
 use crate::data::store::JournalId;
 use crate::data::timing::{ABANDONED_AFTER, DECLINE_MARGIN, PASSED_OVER_FOR, TICK_EVERY};
 use crate::message::{Decline, JournalMessage as Message, JournalRequest, OpId, RefusedWhy};
+use crate::value::Stop;
 use crate::value::{Answers, Effect, Transaction, Verdict};
 use crate::version::{Actor, Hlc, Stamp};
 use alloc::{boxed::Box, format, sync::Arc, vec::Vec};
@@ -46,6 +49,15 @@ pub enum AfterDecline {
     /// It was done nowhere, so its transactions may go into a request with a newer stamp.
     Restamp,
     Refuse(Refusal),
+}
+
+/// The part of an answer that goes to no client.
+#[derive(Default)]
+pub struct Unanswered {
+    /// The verdicts of the transactions that this node has submitted itself.
+    pub internal: Vec<Verdict>,
+    /// The clients that have met a closed journal. None of their transactions is done.
+    pub closed: Vec<Submission>,
 }
 
 /// Returns the transaction at that index, with the rest of its batch.
@@ -292,27 +304,31 @@ impl Request {
         }
     }
 
-    /// Replies to its clients, all of which have a verdict. Returns the verdicts of the transactions that
-    /// this node has submitted itself.
-    pub fn reply(self, cx: &mut Context, Answers { time_ms, verdicts, full }: Answers) -> Vec<Verdict> {
+    /// Replies to its clients, all of which have a verdict.
+    pub fn reply(self, cx: &mut Context, Answers { time_ms, verdicts, full }: Answers) -> Unanswered {
         let (acks, stamp) =
             (cx.votes_needed(self.attempts.id.partition), Some(Stamp { hlc: self.stamp, member: cx.me() }));
         let replier =
             Replier { id: self.attempts.id, facts: StepFacts { time_ms, acks, stamp }, full: &full };
-        let (mut verdicts, mut at, mut internal) = (verdicts.into_iter(), 0, Vec::new());
+        let (mut verdicts, mut at, mut rest) = (verdicts.into_iter(), 0, Unanswered::default());
         while let Some(caller) = self.callers.get(at) {
             let batch = batch_at(&self.transactions, at);
             let own: Verdicts = verdicts.by_ref().take(batch.len()).collect();
             at += batch.len();
             match caller {
                 None => {}
-                Some(Caller { reply_kind: ReplyKind::Nothing, .. }) => internal.extend(own),
+                Some(Caller { reply_kind: ReplyKind::Nothing, .. }) => rest.internal.extend(own),
+                Some(caller)
+                    if matches!(own.first(), Some(Verdict::Stopped(Stop::Closed))) && caller.is_client() =>
+                {
+                    rest.closed.push(Submission { caller: *caller, transactions: batch.into() })
+                }
                 Some(caller) => {
                     let reply = replier.reply(cx, caller.reply_kind, batch, own);
-                    cx.reply(caller.client, reply);
+                    caller.reply(cx, reply);
                 }
             }
         }
-        internal
+        rest
     }
 }

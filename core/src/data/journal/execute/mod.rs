@@ -285,7 +285,7 @@ impl Executor {
     pub fn on_applied(&mut self, cx: &mut Context, id: JournalId, before: &Totals, after: &Totals) {
         cx.counters.expirations += after.expired.saturating_sub(before.expired);
         cx.counters.evictions += after.evicted.saturating_sub(before.evicted);
-        self.quotas.on_applied(id, before, after);
+        self.quotas.on_applied(cx, id, before, after);
     }
 
     /// Lends the sizes of the caches, to have them measured again.

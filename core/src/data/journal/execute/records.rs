@@ -2,12 +2,15 @@
 
 use crate::base::{BTreeMap, RecordPage, checksum, checksum_seeded};
 use crate::data::context::Context;
+use crate::data::io::Output;
 use crate::data::io::Tables;
 use crate::data::store::JournalId;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::{self, CacheShards};
 use crate::storage::Storage;
+use crate::value::Difference;
 use crate::value::{Position, Records, Span, Stop, Version};
+use alloc::boxed::Box;
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::{Buf, Bytes};
 
@@ -220,6 +223,11 @@ impl<A: Access> Records for Source<'_, '_, A> {
                 unindexed.push_back((self.id, Bytes::copy_from_slice(key)));
             }
         });
+    }
+
+    fn count_difference(&mut self, difference: Difference) {
+        let output = Output::Difference(self.id.keyspace, Box::new(difference));
+        let _ = self.shard.with(|cx, _| cx.out.push(output));
     }
 
     #[inline]

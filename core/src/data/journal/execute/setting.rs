@@ -7,7 +7,9 @@ use crate::data::journal::upkeep::Quotas;
 use crate::data::store::JournalId;
 use crate::data::timing::IN_PLACE_TIME;
 use crate::message::{Ballot, StepId};
+use crate::ring::Stage;
 use crate::value::{Budget, Draft, EventClasses, Meter, Quota, Records, Time, Totals};
+use crate::value::{Copying, Phase};
 
 #[derive(Debug, Clone)]
 pub struct Setting {
@@ -17,7 +19,8 @@ pub struct Setting {
     last: StepId,
     keyspace: KeyspaceId,
     partition: PartitionId,
-    is_single: bool,
+    is_atomic: bool,
+    copying: Copying,
     quota: Option<Quota>,
     votes_needed: u8,
     events: EventClasses,
@@ -38,7 +41,8 @@ impl Setting {
             last: state.applied,
             keyspace: id.keyspace,
             partition: id.partition,
-            is_single: cx.view().extension.is_single(id.keyspace),
+            is_atomic: cx.view().extension.is_atomic(id.keyspace),
+            copying: copying_of(cx, id),
             quota: quotas.quota_of(cx, id, &state.summary.totals),
             votes_needed: cx.votes_needed(id.partition),
             events: EventClasses(cx.view().extension.settings.keyspace_events),
@@ -69,7 +73,12 @@ impl Setting {
         let mut draft = Draft::new(records, self.totals, self.time);
         (draft.seed, draft.keyspace, draft.votes_needed) = (self.seed, self.keyspace, self.votes_needed);
         (draft.key_bytes_max, draft.value_bytes_max) = (self.key_bytes_max, self.value_bytes_max);
-        (draft.step_bytes_max, draft.has_all_keys) = (self.step_bytes_max, self.is_single);
+        (draft.step_bytes_max, draft.has_all_keys) = (self.step_bytes_max, self.is_atomic);
+        draft.copying = self.copying;
+        // The copy was complete at the switch.
+        if self.copying.was_single && self.totals.phase == Phase::Filling {
+            draft.set_phase(Phase::Whole);
+        }
         draft.quota = self.quota;
         draft.sabotage = self.sabotage;
         draft.partition = self.partition;
@@ -79,5 +88,20 @@ impl Setting {
         let ends_at = draft.budget.time() + IN_PLACE_TIME;
         draft.budget.end_at(ends_at);
         draft
+    }
+}
+
+#[inline]
+fn copying_of(cx: &Context, id: JournalId) -> Copying {
+    let extension = &cx.view().extension;
+    if extension.spread == 0 {
+        return Copying { is_closed: cx.is_retired(id), ..Copying::default() };
+    }
+    let stage = extension.stage_of(id.keyspace);
+    Copying {
+        attempt: stage.and_then(Stage::attempt).map_or(0, |attempt| attempt.epoch.0),
+        pause: stage.and_then(Stage::pause).map_or(0, |pause| pause.0),
+        is_closed: cx.is_closed(id),
+        was_single: extension.was_single(id.keyspace),
     }
 }

@@ -11,7 +11,7 @@ use super::backlog::UNNAMED;
 use crate::base::{Bug, MemberId, Micros, VecMap};
 use crate::data::context::Context;
 use crate::data::io::{Feed, Output};
-use crate::data::journal::paxos::{Queries, ReplyTo, is_unused};
+use crate::data::journal::paxos::{Queries, ReplyTo};
 use crate::data::store::{ByJournal, JournalId};
 use crate::data::timing::{FEED_LINGER, FEED_POLL_EVERY, FEED_UNCONFIRMED_MAX};
 use crate::message::{FeedHead, JournalMessage as Message, StepChanges, StepId};
@@ -121,6 +121,13 @@ impl Listener {
         }
     }
 
+    /// A keyspace has switched to its targets, in which the feed has no position.
+    pub fn on_switch(&mut self, cx: &mut Context) {
+        if self.wanted_at.is_some() {
+            self.end(cx);
+        }
+    }
+
     fn end(&mut self, cx: &mut Context) {
         *self = Listener::default();
         cx.out.push(Output::Feed(Feed::Broken));
@@ -133,7 +140,7 @@ impl Listener {
             for id in cx
                 .partitions()
                 .map(|partition| JournalId { partition, keyspace })
-                .filter(|id| !is_unused(cx, *id))
+                .filter(|id| !view.extension.is_hidden(keyspace, id.partition))
             {
                 // The journals of a keyspace that is made while the feed is live are followed from their
                 // first step.

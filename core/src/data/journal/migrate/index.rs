@@ -5,10 +5,10 @@
 //! key asks again.
 
 use crate::base::Micros;
-use crate::data::calls::ReplyKind;
 use crate::data::client::{Client, Presence, RequestId};
 use crate::data::context::Context;
 use crate::data::journal::caller::{Caller, Submission};
+use crate::data::relay::ReplyKind;
 use crate::data::store::JournalId;
 use crate::data::timing::INDEX_SLICE_TIME;
 use crate::lsm::DiskState;

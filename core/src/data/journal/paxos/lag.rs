@@ -118,6 +118,10 @@ impl Lag {
         if old.is_some_and(|old| old.topology.epoch == view.topology.epoch) {
             return;
         }
+        // A node that has missed the epoch in which a copy began may have missed steps of its targets too.
+        let old = old.filter(|old| {
+            old.extension.spread == view.extension.spread || old.topology.epoch.0 + 1 == view.topology.epoch.0
+        });
         for partition in cx.partitions().filter(|it| !old.is_some_and(|old| old.owns(*it))) {
             for keyspace in view.topology.keyspaces.iter().map(|keyspace| keyspace.id) {
                 let id = JournalId { partition, keyspace };

@@ -96,9 +96,9 @@ pub fn is_sole_owner(cx: &Context, partition: PartitionId) -> bool {
     state.owners[..] == [cx.me()] && state.next.is_empty()
 }
 
-/// Whether a journal never has keys, because its keyspace is single and lies in another partition.
+/// Whether a journal has never had a record, because its keyspace is single and lies in another partition.
 pub fn is_unused(cx: &Context, id: JournalId) -> bool {
-    cx.view().extension.is_single(id.keyspace) && cx.view().partition_of(id.keyspace, b"") != id.partition
+    cx.view().extension.is_unused(id.keyspace, id.partition)
 }
 
 /// Whether a leader can expect an answer from an acceptor. This node's own disk is judged elsewhere.

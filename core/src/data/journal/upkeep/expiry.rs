@@ -23,7 +23,7 @@ pub fn ended_range(cx: &Context, id: JournalId, through_ms: u64, limit: u32) -> 
 
 /// Returns what a step is to sweep. The range goes on behind that, to find the next expiry.
 pub fn sweep_range(cx: &Context, id: JournalId) -> Option<(PageRange, Sweeping)> {
-    let through_ms = time_of(cx, id.partition).agreed_ms?.min(slowest_ms(cx));
+    let through_ms = time_of(cx, id.partition).agreed_ms.filter(|_| !cx.is_closed(id))?.min(slowest_ms(cx));
     let totals = cx.store.journal(id).state.summary.totals;
     let all = Sweeping { from: totals.first_end, through_ms, stretch: None, of_fields: false };
     let fields = Sweeping { from: totals.first_field_end, of_fields: true, ..all };
@@ -47,10 +47,14 @@ pub fn key_behind(cx: &Context, id: JournalId, sweeping: &Sweeping) -> Bytes {
         .record_key(id, &if sweeping.of_fields { field_end_record(end, b"") } else { end_record(end, b"") })
 }
 
-/// Whether a key or a field may have expired at least `ago_ms` before the time of the slowest clock.
+/// Whether a key or a field may have expired at least `ago_ms` before the time of the slowest clock. A closed
+/// journal is not swept: its source may have renewed a key of which a target has the older record.
 pub fn is_due(cx: &Context, id: JournalId, totals: &Totals, slowest_ms: u64, ago_ms: u64) -> bool {
     let time_ms = slowest_ms.saturating_sub(ago_ms);
-    totals.may_have_ended(time_ms) || totals.field_may_have_ended(time_ms) || timed(cx, id, ago_ms).is_some()
+    (totals.may_have_ended(time_ms)
+        || totals.field_may_have_ended(time_ms)
+        || timed(cx, id, ago_ms).is_some())
+        && !cx.is_closed(id)
 }
 
 /// Returns the sweep of the keys whose lifetime a lone node has seen pass, at least `ago_ms` ago.

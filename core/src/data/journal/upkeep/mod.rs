@@ -1,11 +1,12 @@
 //! The work that a journal's leader does without a client: it removes expired keys, and keeps caches within
-//! their limits. Both happen in *sweeps*, which are parts of ordinary steps.
+//! their limits. It also empties hidden journals. All that happens in *sweeps*, which are parts of ordinary steps.
 //!
 //! This part decides when a sweep is due. A method that returns journals asks for a step in each.
 
 mod budget;
 mod eviction;
 mod expiry;
+mod hidden;
 mod quotas;
 
 pub use expiry::ended_range;
@@ -21,6 +22,7 @@ use crate::data::store::{ByJournal, JournalId, PageResult, Paging};
 use crate::data::timing::{IN_PLACE_TIME, SWEEP_EVERY};
 use crate::lsm::ScanPage;
 use crate::ring::CacheLimits;
+use crate::value::Phase;
 use crate::value::{Draft, Sweeping};
 use alloc::vec::Vec;
 use budget::SweepBudget;
@@ -61,6 +63,8 @@ pub struct Sweep {
     expired: Option<(ScanPage, Sweeping)>,
     /// The first expiry that is left, if the sweep is of the keys whose lifetime a lone node has seen pass.
     first_timed: Option<(u64, u32)>,
+    /// Set if all records go, with the phase that the journal has then.
+    emptied: Option<Phase>,
 }
 
 impl Upkeep {
@@ -137,6 +141,25 @@ impl Upkeep {
         due
     }
 
+    /// Has the hidden journals emptied that this node leads.
+    #[must_use]
+    pub fn plan_emptying(
+        &mut self,
+        cx: &Context,
+        is_led: &dyn Fn(&Context, JournalId) -> bool,
+    ) -> Vec<JournalId> {
+        if cx.view().extension.spread == 0 {
+            return Vec::new();
+        }
+        let is_due = |id: JournalId, _: &_| {
+            hidden::emptied_phase(cx, id).is_some() && cx.owns(id.partition) && is_led(cx, id)
+        };
+        let mut due = cx.store.journals().ids(&is_due);
+        due.truncate(SWEEP_COUNT_MAX);
+        due.iter().for_each(|id| self.journals.get_mut(*id).is_due = true);
+        due
+    }
+
     /// Notes whether the step that this node proposes now has swept.
     pub fn on_proposed(&mut self, id: JournalId, has_swept: bool) {
         self.journals.get_mut(id).has_swept = has_swept;
@@ -184,14 +207,16 @@ impl Upkeep {
 
 impl Chores {
     /// Returns the sweep of the next step if one is due. A task is dropped if the operator has changed the
-    /// limits since it was planned.
+    /// limits since it was planned, or the journal was closed.
     pub fn begin_step(&mut self, cx: &mut Context, id: JournalId, tables: &mut dyn Tables) -> Option<Sweep> {
-        self.task.take_if(|(_, limits)| *limits != cx.view().extension.settings.limits_of(id.keyspace));
+        self.task.take_if(|(_, limits)| {
+            *limits != cx.view().extension.settings.limits_of(id.keyspace) || cx.is_closed(id)
+        });
         core::mem::take(&mut self.is_due).then(|| {
             let expired = expiry::sweep_range(cx, id).and_then(|(range, sweeping)| {
                 Some((cx.store.scan_in_place(&mut cx.out, range, tables)?, sweeping))
             });
-            Sweep { expired, first_timed: None }
+            Sweep { expired, first_timed: None, emptied: hidden::emptied_phase(cx, id) }
         })
     }
 
@@ -200,6 +225,10 @@ impl Chores {
     pub fn run(&mut self, draft: &mut Draft<'_>, sweep: Option<&mut Sweep>) {
         draft.eviction_hand = self.hand;
         let Some(sweep) = sweep else { return };
+        if let Some(phase) = sweep.emptied {
+            draft.remove_all();
+            draft.set_phase(phase);
+        }
         if let Some((page, sweeping)) = sweep.expired.take() {
             let entries =
                 &mut page.entries.iter().map(|(key, size)| (&key[RECORD_PREFIX_BYTES..], &size[..]));

@@ -34,6 +34,11 @@ fn pinned_bytes(totals: &Totals) -> u64 {
     if totals.expiring == 0 { totals.bytes } else { 0 }
 }
 
+/// The copy of a cache does not count toward its size.
+fn is_hidden(cx: &Context, id: JournalId) -> bool {
+    cx.view().extension.is_hidden(id.keyspace, id.partition)
+}
+
 pub fn part_of(whole: u64, part: u64, all: u64) -> u64 {
     (u128::from(whole) * u128::from(part) / u128::from(all.max(1))) as u64
 }
@@ -57,8 +62,11 @@ impl Quotas {
         let (mut used, mut journals) = (Usage::default(), Vec::new());
         for partition in cx.partitions().filter(|partition| cx.owns(*partition)) {
             let id = JournalId { partition, keyspace };
-            let totals = cx.store.journal(id).state.summary.totals;
             used.partition_count += 1;
+            if is_hidden(cx, id) {
+                continue;
+            }
+            let totals = cx.store.journal(id).state.summary.totals;
             used.bytes += totals.bytes;
             used.pinned_bytes += pinned_bytes(&totals);
             used.largest_bytes = used.largest_bytes.max(totals.bytes);
@@ -70,8 +78,8 @@ impl Quotas {
 
     /// Follows a step that has changed the totals of a journal.
     #[inline]
-    pub fn on_applied(&mut self, id: JournalId, before: &Totals, after: &Totals) {
-        if let Some(used) = self.0.get_mut(&id.keyspace) {
+    pub fn on_applied(&mut self, cx: &Context, id: JournalId, before: &Totals, after: &Totals) {
+        if let Some(used) = self.0.get_mut(&id.keyspace).filter(|_| !is_hidden(cx, id)) {
             used.largest_bytes = used.largest_bytes.max(after.bytes);
             used.bytes = (used.bytes + after.bytes).saturating_sub(before.bytes);
             used.pinned_bytes =
@@ -82,7 +90,7 @@ impl Quotas {
     /// Returns what the next step of a journal may add, if its keyspace is a cache.
     #[inline]
     pub fn quota_of(&self, cx: &Context, id: JournalId, totals: &Totals) -> Option<Quota> {
-        let limits = cx.view().extension.settings.limits.get(&id.keyspace)?;
+        let limits = cx.view().extension.settings.limits.get(&id.keyspace).filter(|_| !is_hidden(cx, id))?;
         let bytes_max = if limits.bytes_max == 0 { u64::MAX } else { limits.bytes_max };
         let used = self.0.get(&id.keyspace).copied().unwrap_or_default();
         let share = used.share(cx, bytes_max);

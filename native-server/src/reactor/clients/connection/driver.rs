@@ -11,6 +11,7 @@ use kvorum_core::base::{KeyspaceId, Micros, Now};
 use kvorum_core::command::{self, CommandKind, Driver, Limits, Origin, Polls, Publication, RunningTask};
 use kvorum_core::data::{Op, Reply, Request, Since};
 use kvorum_core::ring::ClusterView;
+use kvorum_core::value::Difference;
 
 /// Answers up to this size are always kept, because they take less room than their command in flight did.
 const TINY_BYTES: usize = 64;
@@ -145,6 +146,10 @@ impl Driver for ClientDriver<'_, '_> {
 
     fn finish(&mut self, task: &mut Task) {
         self.cx.finish(task);
+    }
+
+    fn count_difference(&mut self, keyspace: KeyspaceId, difference: Difference) {
+        self.cx.shared.count_difference(self.cx.now.mono, keyspace, &difference);
     }
 
     #[inline(always)]
