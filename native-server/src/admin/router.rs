@@ -2,7 +2,8 @@
 
 use super::cluster::departure::{self, DepartureQuery, ZoneQuery};
 use super::cluster::{
-    client_calls, clock, compaction, keyspaces, lead_zones, loss, named_clients, subscribers,
+    client_calls, clock, compaction, keyspaces, lead_zones, loss, named_clients, preflight, sharding,
+    subscribers,
 };
 use super::http::{budget, guard, login, page};
 use super::keys::{backup, browse, console, elements, hot_keys, key_changes, kv, scan};
@@ -48,6 +49,8 @@ pub fn router(admin: Admin, hub: Hub) -> Router {
         .route("/loss", get(loss::plan).post(loss::accept))
         .route("/loss/journals", get(loss::journals))
         .route("/keyspace", get(keyspaces::plan).post(keyspaces::begin))
+        .route("/sharding/{number}", get(sharding::sharding).post(sharding::sharding))
+        .route("/sharding/{number}/check", get(preflight::check))
         .route("/members/{name}/picture", get(relay::picture))
         .route("/members/{name}/events", get(relay::events))
         .route("/backup/survey", get(backup::survey))

@@ -5,6 +5,7 @@
 
 pub mod percent;
 pub mod reports;
+pub(crate) mod sharding;
 pub(crate) mod status;
 
 pub mod elements;

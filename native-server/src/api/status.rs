@@ -1,6 +1,7 @@
 //! The answer to `GET /status`. Older builds, and nodes that are no members yet, leave out the fields that have a default.
 
 use super::reports::{Reported, Sizes};
+use super::sharding::Sharding;
 use kvorum_core::data::Progress;
 use kvorum_core::ring::CacheLimits;
 use serde::{Deserialize, Serialize};
@@ -40,6 +41,9 @@ pub struct Status<K = Keyspace> {
     /// The numbers of those whose keys share one journal.
     #[serde(default)]
     pub single_databases: Vec<u8>,
+    /// The one of them that is being sharded.
+    #[serde(default)]
+    pub sharding: Option<Sharding>,
     /// The size of one copy of each, by their numbers. One is left out if none of its owners answers.
     #[serde(default)]
     pub sizes: Sizes,

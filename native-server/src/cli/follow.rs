@@ -13,13 +13,16 @@ use std::time::{Duration, Instant};
 /// Between two looks at how far it is.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The same as long as it is not decided, which rarely takes longer.
-const LOOK_SOON: Duration = Duration::from_millis(50);
+pub(super) const LOOK_SOON: Duration = Duration::from_millis(50);
 /// When no member has answered for so long, nobody can say how it goes.
-const SILENT_MAX: Duration = Duration::from_secs(20);
+pub(super) const SILENT_MAX: Duration = Duration::from_secs(20);
 /// How many members are asked beside the one that the user named, and how long each may take.
 const WITNESS_COUNT_MAX: usize = 3;
 /// It is longer than a member waits for a setting to spread.
 const WITNESS_MAX: Duration = Duration::from_secs(4);
+
+/// For a node that lacks the route of a change.
+pub(super) const OLDER: &str = "the node runs an older version of kvorum that does not support this command";
 
 /// How a member has left.
 #[derive(Clone, Copy)]

@@ -3,9 +3,10 @@
 
 use super::client::{Answer, Client};
 use super::exit::{complain, say};
-use super::follow::Witnesses;
+use super::follow::{OLDER, Witnesses};
 use super::options::AdminOptions;
-use super::status::columns;
+use super::shard::{self, ShardOptions};
+use super::status::{columns, stage_of};
 use crate::api::status::{Keyspace, Status};
 use crate::server::{bytes_of, time_of};
 use clap::{Args, Subcommand};
@@ -30,7 +31,7 @@ pub enum KeyspaceCommand {
         #[arg(long, value_parser = ["available", "strong"], default_value = "available")]
         mode: String,
         /// With --mode strong: all keys share one journal, so any transaction or script is atomic, as in one Redis. Its data must fit
-        /// one node, and one thread runs it. Cannot be changed later
+        /// one node, and one thread runs it. `kvorum keyspace shard` spreads it over the ring later
         #[arg(long)]
         single: bool,
         /// How concurrent writes are resolved: the latest wins, or all are kept. Cannot be changed later
@@ -51,6 +52,8 @@ pub enum KeyspaceCommand {
         #[command(flatten)]
         admin: AdminOptions,
     },
+    /// Spread a single database over the ring while it serves
+    Shard(ShardOptions),
 }
 
 /// What can change.
@@ -100,8 +103,6 @@ pub(super) fn described(limits: CacheLimits) -> String {
     flags.into_iter().chain([evict]).flatten().collect::<Vec<_>>().join(", ")
 }
 
-const OLDER: &str = "the node runs an older version of kvorum that does not support this command";
-
 #[derive(Debug, Deserialize)]
 struct Plan {
     relies_on_more: bool,
@@ -131,6 +132,7 @@ pub fn run(command: &KeyspaceCommand) -> u8 {
         KeyspaceCommand::Alter { number, settings, admin } => {
             (change(&format!("/keyspace?number={number}"), settings, admin), true)
         }
+        KeyspaceCommand::Shard(options) => return shard::run(options),
     };
     say(said, is_change)
 }
@@ -145,8 +147,10 @@ fn list(admin: &AdminOptions) -> Result<String, String> {
     }
     let limits = if status.caches.is_empty() { "" } else { "LIMITS" };
     let nodes = if status.single_databases.is_empty() { "" } else { "NODES" };
-    let head = ["KEYSPACE", "MODE", "N", "R", "W", "RESOLVE", "DURABILITY", limits, "KEYS", "BYTES", nodes]
-        .map(String::from);
+    let stage = if status.sharding.is_none() { "" } else { "SHARDING" };
+    let head =
+        ["KEYSPACE", "MODE", "N", "R", "W", "RESOLVE", "DURABILITY", limits, "KEYS", "BYTES", nodes, stage]
+            .map(String::from);
     let row = |keyspace: &Keyspace| {
         let Keyspace { id, n, r, w, .. } = keyspace;
         let resolve = if keyspace.is_strong() { "" } else { &keyspace.resolve };
@@ -161,7 +165,9 @@ fn list(admin: &AdminOptions) -> Result<String, String> {
             None => ("?".into(), "?".into(), String::new()),
         };
         let (mode, durability) = (keyspace.mode.clone() + single, keyspace.durability.clone());
-        [id, mode, n, r, w, resolve.into(), durability, limits, keys, bytes, nodes]
+        let sharding = status.sharding.as_ref().filter(|sharding| sharding.keyspace == keyspace.id);
+        let stage = sharding.map(stage_of).unwrap_or_default();
+        [id, mode, n, r, w, resolve.into(), durability, limits, keys, bytes, nodes, stage]
     };
     Ok(columns(std::iter::once(head).chain(status.databases.iter().map(row))))
 }

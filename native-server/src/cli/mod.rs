@@ -20,6 +20,7 @@ mod follow;
 mod lanes;
 
 mod loading;
+mod shard;
 
 mod cert;
 mod clock;

@@ -4,6 +4,7 @@ use super::client::{Answer, Client};
 use super::exit::{DONE, NOT_DONE, complain};
 use super::options::AdminOptions;
 use crate::api::reports::Reported;
+use crate::api::sharding::Sharding;
 use crate::api::status::Status;
 use clap::Args;
 use indicatif::{HumanBytes, HumanDuration};
@@ -120,6 +121,9 @@ fn table(status: &Status) -> String {
             if size.nodes.is_empty() { String::new() } else { format!(", on {}", size.nodes.join(" ")) };
         let _ = writeln!(text, "database {number}: {} keys{bytes}{nodes}", size.keys);
     }
+    if let Some(sharding) = &status.sharding {
+        let _ = writeln!(text, "sharding of database {}: {}", sharding.keyspace, stage_of(sharding));
+    }
     for (name, progress) in status
         .nodes
         .iter()
@@ -140,6 +144,13 @@ pub fn described(Progress { done_bytes, total_bytes, seconds_left, .. }: Progres
     let left = |seconds| format!(", {} left", HumanDuration(Duration::from_secs(seconds)));
     let left = seconds_left.map(left).unwrap_or_default();
     format!("{} of about {}{left}", HumanBytes(done_bytes), HumanBytes(total_bytes))
+}
+
+/// The stage of a keyspace that is being sharded, with the progress of its copy.
+pub fn stage_of(Sharding { stage, copier, progress, .. }: &Sharding) -> String {
+    let copier = copier.as_ref().map(|name| format!(" on {name}")).unwrap_or_default();
+    let progress = progress.map(|progress| format!(", {}", described(progress))).unwrap_or_default();
+    format!("{stage}{copier}{progress}")
 }
 
 /// The format of the asked node, the cluster's protocol, and the members that hold up a newer one.

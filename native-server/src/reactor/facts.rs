@@ -7,10 +7,11 @@ use crate::command::{
     ClientInfo, CommandStats, Interruption, NodeFacts, NodeLoad, NodeSettings, Row, Scripts,
 };
 use kvorum_core::base::Now;
+use kvorum_core::node::Preflight;
 use kvorum_core::ring::ClusterView;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 
 impl NodeFacts for Context<'_> {
     fn settings(&self) -> &NodeSettings {
@@ -98,6 +99,8 @@ impl NodeFacts for Context<'_> {
         }
         self.shared.shards().iter().for_each(SharedShard::reset_expired);
         self.shared.stats.reset();
+        let preflight = Preflight::new(self.shared.clock.now().mono);
+        *self.shared.preflight.lock().unwrap_or_else(PoisonError::into_inner) = preflight;
         let connections = self.shared.connection_total.load(Ordering::Relaxed);
         self.shared.stats.connections_before.store(connections, Ordering::Relaxed);
         self.shared.settings.access.audit().reset_counts();

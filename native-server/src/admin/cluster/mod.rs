@@ -9,6 +9,10 @@ pub mod lead_zones;
 pub mod loss;
 pub mod zone;
 
+pub mod sharding;
+
+pub mod preflight;
+
 pub mod clock;
 pub mod compaction;
 

@@ -5,6 +5,7 @@ use super::problems;
 use super::sizes::{self, Holding};
 use crate::admin::state::{Admin, usage};
 use crate::api::reports::{Reported, Sizes};
+use crate::api::sharding::Sharding;
 use crate::api::status::{Node, Partition, Status, Usage};
 use axum::Json;
 use axum::extract::{Query, State};
@@ -69,6 +70,9 @@ pub struct Local {
     sizes: Sizes,
     #[serde(default)]
     progress: Option<Progress>,
+    /// How far it has copied the keyspace that is being sharded, if it runs the copier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    copy_progress: Option<Progress>,
     /// Of the trees of the partitions that it holds.
     pub roots: BTreeMap<u16, String>,
 }
@@ -133,6 +137,7 @@ async fn describe(admin: &Admin, is_brief: bool) -> Local {
         usage: usage::measure(admin),
         sizes: admin.shared.view().map(|view| sizes::held(&view, &snapshots)).unwrap_or_default(),
         progress: problems::standing(&snapshots).progress,
+        copy_progress: admin.copy_progress().await,
         roots: BTreeMap::new(),
     };
     for snapshot in snapshots {
@@ -243,6 +248,10 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             .filter(|it| view.extension.is_single(it.id))
             .map(|it| it.id.0)
             .collect(),
+        sharding: Sharding::under_way(view).map(|sharding| {
+            let progress = sharding.copier.as_ref().and_then(|name| answers.get(name)?.copy_progress);
+            Sharding { progress, ..sharding }
+        }),
         sizes: sizes::of_cluster(view, &holdings.collect::<Vec<_>>()),
         caches: view.extension.settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect(),
         standalone: view.extension.settings.standalone,

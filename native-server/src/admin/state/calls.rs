@@ -8,7 +8,7 @@ use bytes::Bytes;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::command::{KeyAccess, NOT_BEGUN, unanswered};
 use kvorum_core::control::Snapshot as ControlSnapshot;
-use kvorum_core::data::{Copies, HintCount, Op, Reply, Shard, ShardPicture, Snapshot};
+use kvorum_core::data::{Copies, HintCount, Op, Progress, Reply, Shard, ShardPicture, Snapshot};
 use kvorum_core::lsm::{Error as EngineError, Stats as EngineStats};
 use kvorum_core::ring::Mode;
 use std::sync::Arc;
@@ -84,6 +84,14 @@ impl Admin {
         let (snapshots, refusals): (_, Vec<_>) = seen.into_iter().unzip();
         (snapshots, refusals.into_iter().flatten().collect())
     }
+
+    /// How far this node has copied the keyspace that is being sharded, if it runs the copier.
+    pub async fn copy_progress(&self) -> Option<Progress> {
+        let view = self.shared.view()?;
+        view.extension.sharding?.stage.attempt().filter(|attempt| attempt.copier == view.me)?;
+        self.look(|shard, _, _| shard.copy_progress()).await.into_iter().flatten().next()
+    }
+
     /// Whether each shard compacts all levels, and its engine's figures. With `begins`, it is told to first.
     pub async fn compact(&self, begins: bool) -> Vec<(bool, EngineStats)> {
         let compact = move |shard: &mut Shard, _: &Disk, _: &Arc<ShardTables>| {
