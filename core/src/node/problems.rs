@@ -9,6 +9,7 @@ mod copies;
 mod damage;
 mod partitions;
 mod room;
+mod sharding;
 
 pub use catching_up::CATCHING_UP_SECONDS;
 
@@ -94,11 +95,13 @@ pub enum Code {
     ClusterPortUnusable,
     /// The cluster has too many members, or too much data, for its number of partitions.
     PartitionsOutgrown,
+    /// The copy of a single keyspace has stopped before its switch.
+    ShardingStopped,
 }
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 28] = {
+    pub const ALL: [Code; 29] = {
         use Code::*;
         [
             NoMember,
@@ -129,6 +132,7 @@ impl Code {
             KeyTooLarge,
             ClusterPortUnusable,
             PartitionsOutgrown,
+            ShardingStopped,
         ]
     };
 
@@ -163,6 +167,7 @@ impl Code {
             Code::KeyTooLarge => "key-too-large",
             Code::ClusterPortUnusable => "cluster-port-unusable",
             Code::PartitionsOutgrown => "partitions-outgrown",
+            Code::ShardingStopped => "sharding-stopped",
         }
     }
 }
@@ -335,6 +340,7 @@ pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Prob
             list.0.extend(copies::unsendable_key(view, facts));
             list.0.extend(copies::too_few_members(view));
             list.0.extend(partitions::outgrown(view, facts));
+            list.0.extend(sharding::stopped(view));
             list.of_clocks(now, view, &facts.name);
             list.of_removal(now, view, facts);
             list.of_mode(view, facts);
@@ -679,9 +685,10 @@ impl List {
         }
         if view.slot_map.is_some() && (mode == "available" || view.extension.is_single(KeyspaceId(0))) {
             let message = format!(
-                "{name} serves no keys at its --listen-cluster: that needs a database 0 that is strong and sharded, as with --mode strong"
+                "{name} serves no keys at its --listen-cluster: that needs a database 0 that is strong and sharded"
             );
-            self.warning(Code::ClusterPortUnusable, message, Remedy::DropModeOrMove);
+            let remedy = if mode == "available" { Remedy::DropModeOrMove } else { Remedy::DropPortOrShard };
+            self.warning(Code::ClusterPortUnusable, message, remedy);
         }
     }
 }

@@ -108,6 +108,10 @@ pub enum Remedy {
     ReplaceKey(String),
     /// Move to a new cluster that has more partitions.
     MoveToMorePartitions,
+    /// Begin another attempt to shard this keyspace, or cancel its sharding.
+    ShardAgainOrCancel(u8),
+    /// Take out the port for cluster clients, or shard database 0.
+    DropPortOrShard,
 }
 
 impl fmt::Display for Remedy {
@@ -250,6 +254,15 @@ impl fmt::Display for Remedy {
                 f,
                 "create a new cluster with more --partitions, and move the data with `kvorum backup` and \
                  `kvorum restore --into-cluster`; this cluster serves as before until then"
+            ),
+            Remedy::ShardAgainOrCancel(id) => write!(
+                f,
+                "remove the cause, and run `kvorum keyspace shard {id}` again; or run \
+                 `kvorum keyspace shard {id} --cancel`, which makes it an ordinary single keyspace again"
+            ),
+            Remedy::DropPortOrShard => write!(
+                f,
+                "shard database 0 with `kvorum keyspace shard 0`, or restart the node without --listen-cluster"
             ),
             Remedy::AddNode => write!(f, "add a node: start it with an empty data folder and --join"),
             Remedy::MakeRoomForMove { name, missing_mib, may_drain } => {

@@ -64,6 +64,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("mode-ignored", "warning", "KvorumProblem"),
     ("cluster-port-unusable", "warning", "KvorumProblem"),
     ("partitions-outgrown", "warning", "KvorumProblem"),
+    ("sharding-stopped", "warning", "KvorumProblem"),
     ("zone-crowded", "warning", "KvorumProblem"),
     ("move-lacks-room", "warning", "KvorumProblem"),
     ("no-spare-room", "warning", "KvorumProblem"),

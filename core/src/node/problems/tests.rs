@@ -167,6 +167,23 @@ fn a_given_mode_is_a_problem_only_if_the_cluster_has_another() {
     assert_eq!(codes(None, Some("redis")), [Code::NoMember]);
 }
 
+#[test]
+fn only_a_sharding_that_has_stopped_is_a_problem() {
+    use crate::ring::{Sharding, Stage, StopReason};
+    let found = |stage| {
+        let mut view = cluster(3);
+        Arc::make_mut(&mut view.extension).sharding = Some(Sharding { keyspace: KeyspaceId(4), stage });
+        with_facts(&view, Facts::default())
+    };
+    assert_eq!(found(Stage::Rehearsing), []);
+    let [(Code::ShardingStopped, text)] = &found(Stage::Stopped(StopReason::NoRoom))[..] else {
+        panic!("not that problem")
+    };
+    for said in ["no room", "`kvorum keyspace shard 4` again", "`kvorum keyspace shard 4 --cancel`"] {
+        assert!(text.contains(said), "{text}");
+    }
+}
+
 fn with_facts(view: &ClusterView, facts: Facts) -> Vec<(Code, String)> {
     let list = problems(NOW, Some(view), &Facts { name: "n0".into(), ..facts });
     list.into_iter().map(|it| (it.code, format!("{}; {}", it.message, it.next_step))).collect()

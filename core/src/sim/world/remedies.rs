@@ -3,10 +3,10 @@
 //! The operator knows which cluster is the wanted one and which folder each machine has, and nothing else about the run.
 
 use super::World;
-use crate::base::Micros;
+use crate::base::{KeyspaceId, Micros};
 use crate::control::{Departure, Leave};
 use crate::node::{Input, Remedy};
-use crate::ring::{ClusterView, Member};
+use crate::ring::{ClusterView, Member, ShardingRequest, Transition};
 use crate::sim::cluster::{Event, Host, Way};
 use crate::sim::script::NodeIndex;
 use alloc::sync::Arc;
@@ -84,6 +84,13 @@ impl World {
             | Remedy::StartOrMergeWithout(_)
             | Remedy::StartOrLowerQuorum(_)
             | Remedy::KeepOthersRunning => _ = self.start_members(&view),
+            Remedy::ShardAgainOrCancel(id) => {
+                let request = ShardingRequest { keyspace: KeyspaceId(*id), transition: Transition::Begin };
+                let is_barred = request.obstacle(&view).is_some_and(|it| !it.is_passing);
+                let transition = if is_barred { Transition::Cancel } else { Transition::Begin };
+                self.handle(node, Input::Sharding(ShardingRequest { transition, ..request }));
+                self.drive(node);
+            }
             Remedy::MakeRoomOrDrain(_) => self.wish_to_leave(node, Way::Leave(Leave::Drain)),
             Remedy::CheckLoneClock | Remedy::ConfirmClockOrMakeRoom => {
                 if self.cluster.hosts[usize::from(node.0)].offset_ms == 0 {
@@ -123,6 +130,7 @@ impl World {
             | Remedy::CorrectFile
             | Remedy::ReplaceKey(_)
             | Remedy::RenewCertificate
+            | Remedy::DropPortOrShard
             | Remedy::DropModeOrMove => {}
         }
         false
