@@ -20,7 +20,8 @@ use std::sync::atomic::AtomicBool;
 /// Flags of `kvorum restore`.
 #[derive(Debug, Args)]
 #[command(after_long_help = "\
-With --into-cluster it fills a running, empty cluster of any size, through the node at --admin.
+With --into-cluster it fills a running, empty cluster of any size, through the node at --admin. A single database may be
+restored into a sharded one, and the reverse.
 
 With --data it makes the first node of a new cluster, which needs the space for all data. Run it for one node only:
   1. kvorum restore BACKUP --data DIR
@@ -62,7 +63,8 @@ fn into_cluster(options: &RestoreOptions) -> Result<String, Failure> {
     let refused = |why| Failure { message: format!("nothing was restored: {why}"), status: NOT_DONE };
     let admin = &options.admin;
     let mut backup = Backup::open(&options.backup).map_err(refused)?;
-    let (creations, limits) = check_cluster(&backup, admin, options.overwrite).map_err(refused)?;
+    let Preparation { creations, limits, changes } =
+        check_cluster(&backup, admin, options.overwrite).map_err(refused)?;
     // A running cluster cannot be marked as unfinished, so not even a pipe is written before it is checked.
     let manifest = backup.spool().and_then(|()| backup.check()).map_err(refused)?;
     let decide = |paths: &[String]| {
@@ -79,7 +81,7 @@ fn into_cluster(options: &RestoreOptions) -> Result<String, Failure> {
     })?;
     let unset = unset_settings(&backup, admin)
         .unwrap_or_else(|why| format!("\nIts limits could not be checked: {why}"));
-    Ok(format!("The cluster is restored.\n{manifest}{notes}{unset}"))
+    Ok(format!("The cluster is restored.\n{manifest}{changes}{notes}{unset}"))
 }
 
 /// Names the settings of the backup that are left to the operator.
@@ -109,13 +111,32 @@ fn word(setting: impl Serialize) -> String {
     serde_json::to_value(setting).ok().and_then(|word| word.as_str().map(Into::into)).unwrap_or_default()
 }
 
-/// Refuses a cluster that cannot take the backup. Returns the requests that create the keyspaces which it lacks, and those
-/// that set their limits.
-fn check_cluster(
-    backup: &Backup,
-    admin: &AdminOptions,
-    overwrites: bool,
-) -> Result<(Vec<String>, Vec<String>), String> {
+/// What a cluster needs beside the keys, and how it differs from that of the backup.
+struct Preparation {
+    /// The requests that create the keyspaces which it lacks.
+    creations: Vec<String>,
+    /// Those that set their limits.
+    limits: Vec<String>,
+    /// A line for each keyspace that is single on one side only.
+    changes: String,
+}
+
+/// Says what changes for the programs of a keyspace that is single only in the backup, or only in the cluster.
+fn change_of(number: u8, was_single: bool) -> String {
+    match was_single {
+        true => format!(
+            "\nKeyspace {number} was single in the backup, and is sharded here: a transaction, a script or a command on \
+             keys of several slots is refused or is not atomic, and a pipeline keeps its order only within a slot."
+        ),
+        false => format!(
+            "\nKeyspace {number} was sharded in the backup, and is single here: any transaction or script is atomic, and \
+             all its data must fit one node. It cannot serve clients of Redis Cluster at --listen-cluster."
+        ),
+    }
+}
+
+/// Refuses a cluster that cannot take the backup.
+fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Result<Preparation, String> {
     let client = Client::new(admin);
     let status: Status = client.get("/status")?.read()?;
     let n = status.databases.first().ok_or("the node is not a member of a cluster yet")?.n;
@@ -125,7 +146,7 @@ fn check_cluster(
     if extension.settings.standalone && !status.standalone {
         return Err("the backup is of a cluster with `--mode redis`: begin a cluster with that flag".into());
     }
-    let (mut creations, mut limits) = (Vec::new(), Vec::new());
+    let (mut creations, mut limits, mut changes) = (Vec::new(), Vec::new(), String::new());
     for Keyspace { id, mode, resolve, r, w, durability, .. } in &backup.topology.keyspaces {
         let (number, is_single) = (id.0, extension.is_single(*id));
         let (mode, resolve, durability) = (word(mode), word(resolve), word(durability));
@@ -144,7 +165,9 @@ fn check_cluster(
         };
         let wanted = flags(&mode, &resolve, is_single);
         let found = flags(&known.mode, &known.resolve, status.single_databases.contains(&number));
-        if wanted != found {
+        if wanted != found && mode == "strong" && known.is_strong() {
+            changes += &change_of(number, is_single);
+        } else if wanted != found {
             return Err(format!(
                 "keyspace {number} has `{wanted}` in the backup and `{found}` in the cluster, which cannot change: begin a \
                  cluster whose settings fit"
@@ -171,7 +194,7 @@ fn check_cluster(
             ));
         }
     }
-    Ok((creations, limits))
+    Ok(Preparation { creations, limits, changes })
 }
 
 fn write_keys(backup: &Backup, admin: &AdminOptions) -> Result<(), String> {

@@ -19,8 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The newest one. Format 2 has collections, and format 3 their trees and chunked strings. A backup without any has
-/// format 1, so that older builds can restore it.
-const FORMAT: u32 = 3;
+/// format 1, so that older builds can restore it. Only a backup of a keyspace that was single has format 4.
+const FORMAT: u32 = 4;
 /// Far more than the topology of the largest cluster needs.
 pub(super) const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 
@@ -39,6 +39,9 @@ pub struct Manifest {
     /// A bit for each keyspace whose keys share one journal.
     #[serde(default)]
     single: u16,
+    /// A bit for each keyspace that was single and is sharded, which moves some slots to another partition.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    spread: u16,
     /// The cluster was created with `--mode redis`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     standalone: bool,
@@ -73,6 +76,10 @@ struct Envelope {
     backup: Box<RawValue>,
 }
 
+fn is_zero(mask: &u16) -> bool {
+    *mask == 0
+}
+
 fn checksum_of(backup: &RawValue) -> String {
     format!("{:016x}", checksum(backup.get().as_bytes()))
 }
@@ -88,6 +95,7 @@ impl Manifest {
             without: BTreeMap::new(),
             at_risk: BTreeSet::new(),
             single: 0,
+            spread: 0,
             standalone: false,
             tokens: None,
             keyspace_events: 0,
@@ -98,8 +106,9 @@ impl Manifest {
             topology: BASE64_STANDARD.encode(bytes),
         }
     }
-    /// Writes down the extension of the collector's header, which has only these two fields set.
-    pub fn set_extension(&mut self, Extension { single, settings, .. }: &Extension) {
+    /// Writes down the extension of the collector's header, which has only these fields set.
+    pub fn set_extension(&mut self, Extension { single, spread, settings, .. }: &Extension) {
+        self.spread = spread & !single;
         (self.single, self.standalone, self.keyspace_events) =
             (*single, settings.standalone, settings.keyspace_events);
         self.tokens = Some(settings.placement.token_count()).filter(|count| *count > 0);
@@ -107,11 +116,12 @@ impl Manifest {
     }
     /// What was noted so.
     pub fn extension(&self) -> Extension {
-        let Manifest { single, standalone, keyspace_events, .. } = *self;
+        let Manifest { single, spread, standalone, keyspace_events, .. } = *self;
         let placement = Placement::with_tokens(self.tokens.unwrap_or(0));
         let limits = self.caches.iter().map(|(id, limits)| (KeyspaceId(*id), *limits)).collect();
         Extension {
             single,
+            spread,
             settings: Settings { standalone, keyspace_events, limits, placement },
             ..Extension::default()
         }
@@ -131,7 +141,11 @@ impl Manifest {
             == (first.began_ms, first.extension(), &first.topology)
     }
     fn format(&self) -> u32 {
-        if self.has_collections { FORMAT } else { 1 }
+        match self {
+            Manifest { spread: 1.., .. } => 4,
+            Manifest { has_collections: true, .. } => 3,
+            _ => 1,
+        }
     }
     pub(super) fn encode(&self) -> serde_json::Result<Vec<u8>> {
         let backup = RawValue::from_string(serde_json::to_string_pretty(self)?)?;
@@ -151,7 +165,7 @@ impl Manifest {
             return Err(damaged("its checksum is wrong"));
         }
         let manifest: Manifest = serde_json::from_str(envelope.backup.get()).map_err(damaged)?;
-        if format.min(2) != manifest.format().min(2) {
+        if format != manifest.format() && (format, manifest.format()) != (2, 3) {
             return Err(damaged("its format is wrong"));
         }
         if manifest.tokens > Some(TOKEN_COUNT_MAX) {

@@ -4,7 +4,7 @@ use super::*;
 use bytes::Bytes;
 use kvorum_core::base::{DecodeError, Epoch, KeyspaceId, MemberId, checksum};
 use kvorum_core::data::JournalBackup;
-use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology, partition_of_key};
+use kvorum_core::ring::{Extension, Keyspace, Member, Mode, PartitionState, Topology, partition_of_key};
 use kvorum_core::value::{Call, Draft, NoRecords, Time, Totals};
 use kvorum_core::version::{Actor, Body, Cell, Dot, Hlc, Sibling, Stamp};
 use std::fs;
@@ -108,7 +108,20 @@ fn unknown_fields_are_ignored_and_later_formats_are_refused() {
     let sum = checksum(backup.to_string().as_bytes());
     let text = format!(r#"{{"format":1,"checksum":"{sum:016x}","backup":{backup}}}"#);
     assert_eq!(Manifest::decode(text.as_bytes()).unwrap().1, topology());
-    assert!(Manifest::decode(br#"{"format":4}"#).unwrap_err().contains("newer kvorum"));
+    assert!(Manifest::decode(br#"{"format":5}"#).unwrap_err().contains("newer kvorum"));
+}
+
+#[test]
+fn only_a_keyspace_that_was_single_needs_format_4() {
+    for (single, spread, format, kept) in [(3, 0, 1, 0), (3, 1, 1, 0), (2, 3, 4, 1)] {
+        let mut manifest = Manifest::new(&topology(), 0);
+        manifest.set_extension(&Extension { single, spread, ..Extension::default() });
+        let text = String::from_utf8(manifest.encode().unwrap()).unwrap();
+        let head = format!(r#"{{"format":{format},"#);
+        assert!(text.starts_with(&head), "{text}");
+        assert_eq!(Manifest::decode(text.as_bytes()).unwrap().0.extension().spread, kept);
+        assert!(Manifest::decode(text.replace(&head, r#"{"format":3,"#).as_bytes()).is_err());
+    }
 }
 
 #[test]
