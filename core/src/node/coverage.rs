@@ -26,9 +26,8 @@ impl Coverage {
                 && view.topology.member(*id).is_some_and(|it| !it.refilling)
         };
         let (keyspace, partition_count) = (KeyspaceId(0), view.topology.partition_count());
-        let single = view.extension.is_single(keyspace).then(|| view.partition_of(keyspace, b""));
         let (mut served_count, mut has_owners) = (0, true);
-        for partition in (0..partition_count).map(|id| single.unwrap_or(PartitionId(id))) {
+        for partition in (0..partition_count).map(|id| view.extension.holder_of(keyspace, PartitionId(id))) {
             let has_owner = view.partition(partition).is_some_and(|state| state.owners.iter().any(is_live));
             has_owners &= has_owner;
             if has_owner && has_quorum(view, &answering, partition) {
@@ -82,6 +81,16 @@ mod tests {
     fn the_loss_of_some_quorums_shows_only_in_the_count() {
         assert_eq!(coverage(Mode::Strong, (5, 2), 2, Liveness::Down), (38, true));
         assert_eq!(coverage(Mode::Available, (5, 2), 2, Liveness::Down), (64, true));
+    }
+
+    #[test]
+    fn the_former_partition_of_a_sharded_database_serves_no_slot() {
+        let mut view = ClusterView::plain(fixture::view(3, 3));
+        Arc::make_mut(&mut view.view.topology).partitions[0].owners = [MemberId(2)].into();
+        view.view.liveness = [(MemberId(2), Liveness::Down)].into_iter().collect();
+        assert!(!Coverage::of(&view).is_ok);
+        Arc::make_mut(&mut view.extension).spread = 1;
+        assert_eq!(Coverage::of(&view), Coverage { served_count: SLOT_COUNT, is_ok: true });
     }
 
     #[test]

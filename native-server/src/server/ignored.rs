@@ -107,10 +107,12 @@ pub fn in_cluster(options: &ServerOptions, view: &ClusterView) -> Vec<String> {
         "mode" if options.mode.name() != mode_of(view) => {
             Some(fixed(format!("--mode {}", mode_of(view)), BY_EXPORT))
         }
-        "single" if birth.is_single != is_single => Some(fixed(
-            format!("a database 0 that is {}single", if is_single { "" } else { "not " }),
-            BY_EXPORT,
-        )),
+        "single" if birth.is_single && !is_single && !view.extension.was_single(first.id) => {
+            Some(fixed("a database 0 that is not single".into(), BY_EXPORT))
+        }
+        "single" if !birth.is_single && is_single => {
+            Some("database 0 is single. Leave the flag out, or run `kvorum keyspace shard 0`".into())
+        }
         "n" if birth.n != first.n => Some(fixed(format!("--n {}", first.n), BY_BACKUP)),
         "partitions" if birth.partitions != view.topology.partition_count() => {
             Some(fixed(format!("--partitions {}", view.topology.partition_count()), BY_BACKUP))

@@ -5,9 +5,9 @@
 
 use super::pubsub::{Channels, Counts};
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, MemberId};
+use kvorum_core::base::{KeyspaceId, MemberId, PartitionId};
 use kvorum_core::data::KeyCount;
-use kvorum_core::ring::{ClusterView, Liveness, Member, View};
+use kvorum_core::ring::{ClusterView, Liveness, Member, View, source_of};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 pub enum StateUpdate {
     /// Its Sentinel port, if it has one.
     Sentinel(Option<SentinelPort>),
-    /// The keys of the single keyspaces that it owns and that another member does not.
+    /// Its keys in each keyspace of which another member lacks a part.
     Keyspaces(KeyCounts),
     /// The numbers of its subscribers.
     Subscribers(Counts),
@@ -54,11 +54,22 @@ pub fn others(view: &View) -> impl Iterator<Item = &Member> {
     view.topology.members.iter().filter(|member| member.id != view.me)
 }
 
-/// Whether a member has all keys of a single keyspace.
+/// In how many of the partitions of a keyspace a member has all keys.
+pub fn held_count(view: &ClusterView, member: MemberId, keyspace: KeyspaceId) -> usize {
+    if view.topology.member(member).is_none_or(|member| member.refilling) {
+        return 0;
+    }
+    let is_owner = |id: &PartitionId| view.partition(*id).is_some_and(|state| state.owners.contains(&member));
+    match view.extension.is_single(keyspace) {
+        true => usize::from(is_owner(&source_of(keyspace))),
+        false => view.partitions_of(keyspace).filter(is_owner).count(),
+    }
+}
+
+/// Whether a member has all keys of a keyspace.
 pub fn holds(view: &ClusterView, member: MemberId, keyspace: KeyspaceId) -> bool {
-    let partition = view.partition(view.partition_of(keyspace, b""));
-    view.topology.member(member).is_some_and(|member| !member.refilling)
-        && partition.is_some_and(|partition| partition.owners.contains(&member))
+    let all = if view.extension.is_single(keyspace) { 1 } else { view.partitions_of(keyspace).count() };
+    held_count(view, member, keyspace) == all
 }
 
 /// Returns a count as it is some time later, if nothing is written.
@@ -151,7 +162,7 @@ impl MemberStates {
         self.members().iter().filter_map(|(id, state)| Some((*id, state.sentinel.clone()?))).collect()
     }
 
-    /// Adds the single keyspaces that this node does not hold to its own counts.
+    /// Completes this node's own counts of the keyspaces that it does not hold whole.
     pub fn add_keyspaces(&self, view: &ClusterView, counts: &mut KeyCounts) {
         let members = self.members();
         for id in
@@ -162,9 +173,34 @@ impl MemberStates {
                 let (counts, at) = state.keyspaces.as_ref()?;
                 Some((!state.is_reachable, aged(*counts.get(&id)?, at.elapsed())))
             };
-            let owners = others(view).filter(|member| holds(view, member.id, id));
-            let best = owners.filter_map(told).min_by_key(|(is_stale, _)| *is_stale);
-            counts.extend(best.map(|(_, count)| (id, count)));
+            if view.extension.is_single(id) {
+                let owners = others(view).filter(|member| holds(view, member.id, id));
+                let best = owners.filter_map(told).min_by_key(|(is_stale, _)| *is_stale);
+                counts.extend(best.map(|(_, count)| (id, count)));
+            } else if is_one_server(view) {
+                let own = (held_count(view, view.me, id), counts.get(&id).copied().unwrap_or_default());
+                let parts = others(view).filter_map(|member| match told(member)? {
+                    (false, count) => Some((held_count(view, member.id, id), count)),
+                    (true, _) => None,
+                });
+                counts.insert(id, scaled(parts.chain([own]), view.partitions_of(id).count()));
+            }
         }
+    }
+}
+
+/// Adds up counts, each of so many partitions, to one copy of `whole` partitions. It is exact if no owner is missing.
+fn scaled(parts: impl Iterator<Item = (usize, KeyCount)>, whole: usize) -> KeyCount {
+    let (mut sum, mut copies) = (KeyCount::default(), 0);
+    for (count, part) in parts.filter(|(count, _)| *count > 0) {
+        sum.add_keys(part);
+        copies += count as u128;
+    }
+    let scale = |sum: u64| (u128::from(sum) * whole as u128).checked_div(copies).unwrap_or(0) as u64;
+    KeyCount {
+        keys: scale(sum.keys),
+        expiring: scale(sum.expiring),
+        expiring_ms: scale(sum.expiring_ms),
+        ..sum
     }
 }

@@ -33,17 +33,18 @@ pub fn of_cluster(view: &ClusterView, holdings: &[Holding<'_>]) -> Sizes {
     let topology = &view.topology;
     let size = |Keyspace { id, .. }: &Keyspace| {
         let single_owners = view.extension.is_single(*id).then(|| owners(view, *id));
-        let share = |member: MemberId| match single_owners {
-            Some(owners) => usize::from(owners.contains(&member)),
-            None => topology.partitions.iter().filter(|state| state.owners.contains(&member)).count(),
-        };
+        let states: Vec<_> =
+            view.partitions_of(*id).filter_map(|partition| view.partition(partition)).collect();
+        let share = |member: MemberId| states.iter().filter(|state| state.owners.contains(&member)).count();
         let parts =
             holdings.iter().filter_map(|it| Some((share(it.member), it.sizes.get(&id.0)?, it.is_behind)));
-        let whole = if single_owners.is_some() { 1 } else { topology.partitions.len() };
         let names = single_owners.into_iter().flatten().filter_map(|owner| topology.member(*owner));
         Some((
             id.0,
-            Size { nodes: names.map(|it| it.name.clone()).collect(), ..scaled(parts.collect(), whole)? },
+            Size {
+                nodes: names.map(|it| it.name.clone()).collect(),
+                ..scaled(parts.collect(), states.len())?
+            },
         ))
     };
     topology.keyspaces.iter().filter_map(size).collect()

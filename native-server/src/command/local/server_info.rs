@@ -24,8 +24,10 @@ pub struct ServerInfo {
 impl ServerInfo {
     /// Collects the facts for a client in `keyspace`.
     pub fn new(settings: &NodeSettings, view: Option<&ClusterView>, keyspace: KeyspaceId) -> ServerInfo {
+        // Sharding does not change what a database's clients are told.
         let is_standalone = view.map_or(settings.starts_standalone, |view| {
-            view.extension.settings.standalone || view.extension.is_single(keyspace)
+            let extension = &view.extension;
+            extension.settings.standalone || extension.is_single(keyspace) || extension.was_single(keyspace)
         });
         ServerInfo {
             is_cluster: keyspace == KeyspaceId(0) && !is_standalone,

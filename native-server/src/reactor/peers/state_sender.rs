@@ -7,7 +7,7 @@ use crate::command::{NodeFacts, Scripts};
 use crate::peer::{Link, Links, state_frame};
 use crate::reactor::context::Context;
 use crate::shared::member_states::{
-    KeyCounts, SentinelPort, StateUpdate, aged, holds, is_one_server, is_reachable, others,
+    KeyCounts, SentinelPort, StateUpdate, aged, held_count, holds, is_one_server, is_reachable, others,
 };
 use crate::shared::pubsub::{Changes, Count, Counts};
 use bytes::Bytes;
@@ -224,13 +224,10 @@ fn in_frames(counts: Vec<Count>, is_all: bool, name_count: u64) -> Vec<StateUpda
     updates
 }
 
-/// Counts the keys of the single keyspaces that this node holds, and another member does not.
+/// Counts this node's keys in the keyspaces of which it holds a part, and of which another member lacks one.
 fn wanted_counts(cx: &Context<'_>, view: &ClusterView) -> KeyCounts {
-    let is_wanted = |id| {
-        view.extension.is_single(id)
-            && holds(view, view.me, id)
-            && !others(view).all(|member| holds(view, member.id, id))
-    };
+    let is_wanted =
+        |id| held_count(view, view.me, id) > 0 && !others(view).all(|member| holds(view, member.id, id));
     let keyspaces = view.topology.keyspaces.iter().map(|keyspace| keyspace.id);
     let wanted: Vec<_> = keyspaces.filter(|id| is_one_server(view) && is_wanted(*id)).collect();
     let counts = if wanted.is_empty() { KeyCounts::new() } else { cx.shared.key_counts() };
