@@ -191,12 +191,14 @@ export interface Status {
   /** The critical ones first. Older servers have no such list. */
   problems?: Problem[];
   standalone?: boolean;
+  single_databases?: number[];
   sizes?: [string, DatabaseSize][];
   nodes: { name: string; answers: boolean; leaving: boolean; refusing: string | null }[];
 }
 
 export const status = object<Status>({
   standalone: maybe(flag),
+  single_databases: maybe(list(amount)),
   sizes: maybe(sizes),
   problems: maybe(list(object<Problem>({ code: text, severity: text, message: text, next_step: text }))),
   nodes: list(object<Status["nodes"][number]>({ name: text, answers: flag, leaving: flag, refusing: orNull(text) })),

@@ -102,6 +102,7 @@ export class LiveModel {
   #picture: ClusterPicture | null = null;
   #report: { status: Status; atMs: number } | null = null;
   #isOneRedis = false;
+  #isSingle = true;
   #isHeld = false;
   #held: Held | null = null;
 
@@ -131,6 +132,7 @@ export class LiveModel {
       silent: nodes.flatMap(({ name }, place) => (fresh.has(name) ? [] : [place])),
       report: report !== null && attached.length > 0 && this.#wallMs - report.atMs <= REPORT_MS_MAX ? report.status : null,
       isOneRedis: this.#isOneRedis,
+      isSingle: this.#isSingle,
       lastDown: this.#lastDown,
       ...(this.#held?.counted ?? this.#counted()),
     };
@@ -278,6 +280,7 @@ export class LiveModel {
       case "status":
         this.#report = post.status === null ? null : { status: post.status, atMs: post.atMs };
         this.#isOneRedis = post.status?.standalone ?? this.#isOneRedis;
+        this.#isSingle = post.status?.single_databases?.includes(0) ?? this.#isSingle;
         return;
       case "dropped":
         return;

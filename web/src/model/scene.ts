@@ -132,6 +132,8 @@ export interface LiveFacts {
   report: Status | null;
   /** It was created with `--mode redis`. */
   isOneRedis: boolean;
+  /** Its database 0 is single, or it has not said. */
+  isSingle: boolean;
   /** Partitions of keys written in the last second. */
   landed: { partition: number; atMs: number }[];
   /** Events in each second of the last minute, the latest last; fewer when it was not attached so long. */

@@ -2,8 +2,11 @@
 import type { Scene } from "../model/scene.ts";
 import { ui } from "./ui.svelte.ts";
 
-/** A live cluster with `--mode redis` has databases, and no slots, hints or siblings. */
+/** A live cluster with `--mode redis` has databases, and no hints or siblings. */
 export const isOneRedis = ({ live }: Scene): boolean => live?.isOneRedis === true;
+
+/** Such a cluster has slots only once its database 0 is sharded. */
+export const hasSlots = (scene: Scene): boolean => !isOneRedis(scene) || scene.live?.isSingle === false;
 
 /** The playground has only the cluster, a request and the faults, until the reader asks for all controls. */
 export const isPlain = ({ mode, lesson, twin }: Scene): boolean => !ui.hasAllControls && mode === "simulated" && lesson === null && twin === null;

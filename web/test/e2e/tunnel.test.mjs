@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { after, before, describe, it } from "node:test";
-import { Node } from "./cluster.mjs";
+import { Node, kvorum } from "./cluster.mjs";
 import { HANG_MS, NODE_FLAGS, crowded, fixture, tabOf, violations, withDist, withPatience } from "./harness.mjs";
 import { freePorts } from "./ports.mjs";
 
@@ -44,6 +44,20 @@ describe("the page behind a tunnel", { timeout: HANG_MS }, () => {
     await page.getByRole("link", { name: "Cluster" }).click();
     await page.locator("[data-database='3']").waitFor();
     assert.doesNotMatch(await page.locator("body").innerText(), /slot|hint|sibling|4,096/i);
+    assert.deepEqual([...(await crowded(page)), ...(await violations(page))], []);
+    await close();
+  });
+
+  it("shows the slots once database 0 is sharded, and still no hints", async () => {
+    const origin = `http://127.0.0.1:${tunnel.address().port}`;
+    const prepare = (page) => Promise.all([withPatience(page), withDist(page, origin)]);
+    const { page, close } = await tabOf(stand.browser, { width: 1280, height: 800, before: prepare });
+    await page.goto(`${origin}/overview.html`);
+    await page.getByRole("link", { name: "Cluster" }).click();
+    await page.locator("[data-database='3']").waitFor();
+    kvorum("keyspace", "shard", "0", "--yes", "--admin", `http://${node.admin}`);
+    await page.getByText("4,096").waitFor();
+    assert.doesNotMatch(await page.locator("body").innerText(), /hint|sibling/i);
     assert.deepEqual([...(await crowded(page)), ...(await violations(page))], []);
     await close();
   });

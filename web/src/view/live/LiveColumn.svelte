@@ -3,7 +3,7 @@
   import { decimal, list, number, shown } from "../../messages/index.svelte.ts";
   import { t } from "../../messages/later.ts";
   import { useView } from "../context.ts";
-  import { isOneRedis } from "../kinds.ts";
+  import { hasSlots, isOneRedis } from "../kinds.ts";
   import { nameIn, namesIn } from "../names.ts";
   import { sentenceOf } from "../trouble.ts";
   import Siblings from "../key/Siblings.svelte";
@@ -79,7 +79,7 @@
   {#if scene.picture}
     <section>
       {#if key}
-        <h2><span class="name">{key.key}</span>{#if !isOneRedis(scene)}<span class="end">{t("key.slot", { slot: key.slot })}</span>{/if}</h2>
+        <h2><span class="name">{key.key}</span>{#if hasSlots(scene)}<span class="end">{t("key.slot", { slot: key.slot })}</span>{/if}</h2>
         <WalkList {key} />
         <div class="t12 value" data-value>
           {#if key.collection}

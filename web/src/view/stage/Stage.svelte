@@ -9,7 +9,7 @@
   import { numeralSpots } from "../geometry/dial.ts";
   import type { Point } from "../geometry/polar.ts";
   import { LETTERED_PARTITIONS_MAX, matrixRoom, nodePoints, stageLayout, tokenAngles, TRACKED_NODES_MAX } from "../geometry/stage.ts";
-  import { isOneRedis, isPlain } from "../kinds.ts";
+  import { hasSlots, isOneRedis, isPlain } from "../kinds.ts";
   import { nameIn, stateName } from "../names.ts";
   import { ui } from "../ui.svelte.ts";
   import { liveCorners, simulatedCorners } from "./corners.ts";
@@ -37,7 +37,7 @@
   /** Before the first picture, as many hollow nodes as the page starts with. */
   const nodeCount = $derived(scene.picture?.nodes.length ?? 5);
   const partitions = $derived(scene.picture?.owners.length || 64);
-  const hasDial = $derived(!isOneRedis(scene));
+  const hasDial = $derived(hasSlots(scene));
   const isTracked = $derived(hasDial && partitions > LETTERED_PARTITIONS_MAX);
   const hasCorners = $derived(!isCompact && !isBare && width >= (isPlain(scene) ? 500 : 620) && height >= (ui.isNarrow && !isPlain(scene) ? 548 : 470));
   const hasMatrix = $derived(hasCorners && !isPlain(scene) && scene.mode === "simulated" && scene.picture !== null && nodeCount <= 7);
@@ -131,7 +131,7 @@
     {#if hasCorners && scene.picture}
       {#if hasMatrix}<div class="corner matrix"><Matrix room={matrixRoom(layout, nodeCount, isWalkNear)} /></div>{/if}
       {#if hasTracks}<div class="corner matrix t12 m">{@render titled(landed)}</div>{/if}
-      {#if hasDial && !isPlain(scene)}<div class="corner quorum"><Quorum /></div>{/if}
+      {#if !isOneRedis(scene) && !isPlain(scene)}<div class="corner quorum"><Quorum /></div>{/if}
       {#if scene.mode === "simulated"}
         <div class="corner faults"><FaultKeys /></div>
       {:else if hasTracks}
