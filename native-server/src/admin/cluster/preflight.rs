@@ -85,7 +85,7 @@ fn described(cause: Cause) -> (&'static str, &'static str, &'static str) {
         ),
         Cause::AllKeysInScript => (
             "all-keys-in-script",
-            "a script uses a command about all keys",
+            "a script sends it, and it is about all keys",
             "send that command outside the script, or list the keys in a set that has the script's hash tag",
         ),
         Cause::Pattern => (
