@@ -33,7 +33,7 @@ pub fn node_command(asked: &Node, words: &[&str]) -> (bool, String) {
     (output.status.success(), complaint(&output) + &String::from_utf8_lossy(&output.stdout))
 }
 
-/// A `kvorum node` that follows a change beside the test. It is killed if the test ends first.
+/// A command that follows a change beside the test. It is killed if the test ends first.
 pub struct Following {
     child: Child,
     output: NamedTempFile,
@@ -42,8 +42,13 @@ pub struct Following {
 impl Following {
     /// Starts it with these words behind `node`.
     pub fn start(asked: &Node, words: &[&str]) -> Following {
+        Following::command(asked, &[&["node"], words].concat())
+    }
+
+    /// Starts any command against a node.
+    pub fn command(asked: &Node, words: &[&str]) -> Following {
         let (output, mut command) = (NamedTempFile::new().unwrap(), Command::new(binary()));
-        command.arg("node").args(words).args(["--admin", &asked.url()]).stdin(Stdio::null());
+        command.args(words).args(["--admin", &asked.url()]).stdin(Stdio::null());
         command.stdout(output.as_file().try_clone().unwrap()).stderr(output.as_file().try_clone().unwrap());
         Following { child: command.spawn().unwrap(), output }
     }

@@ -93,6 +93,7 @@ mod leaving;
 mod member_plans;
 mod new_addresses;
 mod placement;
+mod sharding;
 mod unattended;
 mod unnamed_keys;
 mod upgrade;
