@@ -222,11 +222,11 @@ FIRST_SEED := $(shell date +%s)0000
 SABOTAGE := $(CARGO) run --quiet --locked -p kvorum-tests --features sabotage --bin soak --
 
 .PHONY: soak-quick soak-ci soak-long soak sabotage sabotage-recorded sabotage-long sabotage-record
-# With --all the profiles take turns, so 48 runs are two seeds of each. From 100 runs on, each checker must have work.
+# With --all the profiles take turns, so 50 runs are two seeds of each. From 100 runs on, each checker must have work.
 soak-quick: process-build
-	$(STEP) 'target/debug/soak seeds 0..48 --all'
+	$(STEP) 'target/debug/soak seeds 0..50 --all'
 soak-ci: process-build
-	$(STEP) 'target/debug/soak seeds 48..192 --all && target/debug/soak seeds 10..20'
+	$(STEP) 'target/debug/soak seeds 50..200 --all && target/debug/soak seeds 10..20'
 soak-long: optimized-library ## 1,600 new runs of all profiles, and 6 with 100 nodes, optimized; FIRST_SEED=N repeats them
 	$(STEP) '$(CARGO) build --quiet --release $(NATIVE) --bin soak && \
 		target/release/soak seeds $(FIRST_SEED)..$$(($(FIRST_SEED) + 1600)) --all --twice 20 && \

@@ -67,6 +67,9 @@
 //! at 0s cache BYTES                      further clients create a cache of that size, overfill it, and let fields expire
 //! at 5s limits BYTES soonest|random      the cache gets that size, or none with 0, and that policy
 //! at 5s lag MS                           an owner of that cache stores topologies so late; 0 ends it
+//! at TIME lag NODE MS                    that node does
+//! at 0s collections                      further clients change large collections in the single keyspace 7, and walk over it
+//! at TIME shard|rehearse|cancel NUMBER   an operator asks for that stage of sharding a single keyspace, until it is reached
 //! ```
 
 mod strain;

@@ -46,7 +46,7 @@ impl Inspected {
             if store.journal(id).applying.is_some() {
                 continue; // The next start ends its step. Until then the records are those of no step.
             }
-            match store.verify_journal(id, storage, &mut cache) {
+            match store.verify_journal(id, storage, &mut cache, &mut |_, _| {}) {
                 Ok(sum) => found.journals.push((id, applied, sum)),
                 Err(error) if found.damage.contains(&error) => {}
                 Err(error) => found.damage.push(error),

@@ -2,8 +2,7 @@
 
 use super::Shard;
 use crate::base::{KeyspaceId, PartitionId};
-use crate::data::Progress;
-use crate::data::catch_up::Standing;
+use crate::data::catch_up::{Progress, Standing};
 use crate::data::context::IN_FLIGHT_MAX;
 use crate::data::inspect;
 use crate::data::inspect::backup::BackupSource;
@@ -14,9 +13,19 @@ use crate::lsm::{self, BlockCache};
 use crate::message::JournalPacket;
 use crate::message::TreeSums;
 use crate::storage::Storage;
+use crate::value::Totals;
 use crate::version::{Actor, Hlc};
 use alloc::vec::Vec;
 use bytes::Bytes;
+
+/// What the simulator's checkers see of a journal.
+pub(crate) struct JournalPosition<'a> {
+    pub id: (PartitionId, KeyspaceId),
+    /// The highest index that it has applied or accepted.
+    pub last_index: u64,
+    /// The index of the step that its records show, and their totals. It is `None` while they show only a part of one.
+    pub applied: Option<(u64, &'a Totals)>,
+}
 
 impl Shard {
     /// A picture for status pages.
@@ -114,6 +123,29 @@ impl Shard {
     /// Unlike the outputs, they include those to this shard itself, and none is cut into chunks.
     pub(crate) fn tap_journals(&mut self) -> Vec<(PartitionId, JournalPacket)> {
         self.cx.tap.replace(Vec::new()).unwrap_or_default()
+    }
+
+    /// How far each of its journals has come.
+    pub(crate) fn journal_positions(&self) -> impl Iterator<Item = JournalPosition<'_>> {
+        self.cx.store.journals().iter().map(|(id, journal)| JournalPosition {
+            id: (id.partition, id.keyspace),
+            last_index: journal.last_index(),
+            applied: journal
+                .applying
+                .is_none()
+                .then_some((journal.state.applied.index, &journal.state.summary.totals)),
+        })
+    }
+
+    /// Shows all records of a journal to `visit`, and checks them as `kvorum check` does.
+    pub(crate) fn verify_journal(
+        &mut self,
+        (partition, keyspace): (PartitionId, KeyspaceId),
+        storage: &dyn Storage,
+        visit: &mut dyn FnMut(Bytes, &Bytes),
+    ) -> Result<(), lsm::Error> {
+        let id = JournalId { partition, keyspace };
+        self.cx.store.verify_journal(id, storage, &mut BlockCache::new(0), visit).map(drop)
     }
 
     /// Whether a journal would not run the request of that actor and stamp.

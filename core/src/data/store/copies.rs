@@ -94,9 +94,10 @@ impl Store {
         id: JournalId,
         storage: &dyn Storage,
         cache: &mut BlockCache,
+        visit: &mut dyn FnMut(Bytes, &Bytes),
     ) -> Result<u64, lsm::Error> {
         let state = self.journal(id).state.clone();
-        verify((&mut self.db, storage, cache), id, &state, &mut |_, _| {})
+        verify((&mut self.db, storage, cache), id, &state, visit)
     }
     /// Changes when the records of a journal are replaced or dropped.
     pub fn generation_of(&self, id: JournalId) -> u64 {

@@ -15,6 +15,7 @@ use super::progress::Progress;
 use super::quorum::Needed;
 use super::refills::RefillChecker;
 use super::remembered::RememberedChecker;
+use super::sharding::ShardingChecker;
 use super::told::{Told, judge_false_alarm, may_cause_alarm};
 use crate::base::trace::{Kind, records};
 use crate::base::{Epoch, MemberId, Micros, PartitionId};
@@ -43,6 +44,8 @@ pub(crate) struct Checkers {
     pub clocks_ahead: ClocksAhead,
     /// Only a script that demands progress has this checker.
     pub progress: Option<Progress>,
+    /// Only a script that shards a keyspace has this one.
+    pub sharding: Option<ShardingChecker>,
     /// Only a script that mounts folders has these.
     pub folders: Option<(Told, Kept)>,
     /// By host: the epoch under which it was last looked at.
@@ -65,6 +68,7 @@ impl Checkers {
             moves: MoveChecker::default(),
             clocks_ahead: ClocksAhead::default(),
             progress: Progress::of(script),
+            sharding: ShardingChecker::of(script),
             folders: mounts_folders.then(|| (Told::new(options), Kept::default())),
             seen_epochs: vec![Epoch(0); usize::from(options.node_count())],
             expects_alarms: script.has(may_cause_alarm),

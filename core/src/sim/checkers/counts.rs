@@ -37,6 +37,9 @@ checks! {
     Remembered, C1, "owners, searched for forgotten requests";
     Ledger, C1, "answers about a bank's ledger";
     Watch, C1, "commits whose watched key had changed";
+    Walks, C1, "walks over a keyspace that is being sharded";
+    Preflight, C1, "commands whose count in the preflight was held against the rehearsal";
+    Switches, C2, "switches whose targets were compared with their source";
     Jobs, C2, "jobs of queues";
     Deliveries, C2, "entries of a stream with consumer groups";
     Cache, C2, "transactions in a cache";

@@ -35,6 +35,7 @@ mod refills;
 mod remembered;
 mod salvage;
 pub mod serial;
+mod sharding;
 mod stale;
 mod told;
 mod voters;

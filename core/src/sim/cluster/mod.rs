@@ -98,6 +98,11 @@ impl Cluster {
         self.script.lines[..self.next_line].iter().map(|line| &line.action)
     }
 
+    /// Whether the script has had a line `settled`, after which requests have to succeed.
+    pub fn is_settled(&self) -> bool {
+        self.done().any(|action| *action == Action::Strain(Strain::Settled))
+    }
+
     /// The hosts whose nodes run.
     pub fn running(&self) -> Vec<NodeIndex> {
         self.hosts.iter().filter(|host| host.node.is_some()).map(|host| host.index).collect()

@@ -8,6 +8,7 @@ mod profile;
 
 mod hazards;
 mod nemesis;
+mod sharding;
 mod size;
 
 mod backups;

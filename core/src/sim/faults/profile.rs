@@ -36,6 +36,8 @@ enum Source {
     Backups,
     /// Runs of `strong`, with clients of Redis Cluster.
     Cluster,
+    /// Runs of `strong`, in which single keyspaces are sharded.
+    Sharding,
 }
 
 impl Profile {
@@ -143,6 +145,11 @@ impl Profile {
             summary: "clients of Redis Cluster that pipeline and follow redirections",
             source: Source::Cluster,
         },
+        Profile {
+            name: "sharding",
+            summary: "single databases that are sharded while they serve",
+            source: Source::Sharding,
+        },
     ];
 
     const fn of(
@@ -170,6 +177,7 @@ impl Profile {
             Source::BugScenes => &[DeleteCounts, Abandoned],
             Source::Backups => &[Backups],
             Source::Cluster => &[Pipelines, Redirections, Masters],
+            Source::Sharding => &[Switches, Walks, Preflight],
             Source::Queues => &[Jobs, Deliveries, Watch],
             Source::Hazard(Hazard::Joins) => &[Settled],
             Source::Hazard(Hazard::Moves) => &[Zones, Plans, Room, Moves],
@@ -235,6 +243,7 @@ impl Profile {
             Source::Queues => (Options::queues(seed), Hazard::of_queues(seed)),
             Source::Backups => (super::backups::options(seed), None),
             Source::Cluster => (super::cluster::options(seed), None),
+            Source::Sharding => (super::sharding::options(seed), None),
             Source::BugScenes => (options_for(bug_of(seed), seed), None),
         }
     }
@@ -244,6 +253,7 @@ impl Profile {
             (Source::BugScenes, _) => script_for(bug_of(options.seed), options),
             (Source::Backups, _) => return with_ring(options, super::backups::script(options)),
             (Source::Cluster, _) => return with_ring(options, super::cluster::script(options)),
+            (Source::Sharding, _) => return with_ring(options, super::sharding::script(options)),
             (_, Some(hazard)) => hazard.script(options),
             (_, None) => return with_ring(options, default_script(options)),
         };

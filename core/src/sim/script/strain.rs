@@ -1,6 +1,7 @@
 //! The lines of a script that put a lasting strain on a cluster and demand progress under it. `script.rs` lists their words.
 
 use super::{NodeIndex, SLOW_MS_MAX, Wrong, parse_bounded, parse_node};
+use crate::control::KEYSPACE_COUNT_MAX;
 use crate::message::Protocols;
 use crate::ring::TOKEN_COUNT_MAX;
 use core::fmt;
@@ -87,6 +88,16 @@ pub enum Strain {
     Backups,
     /// A node has a port for clients of Redis Cluster from its first start. The clients of [`Strain::Pipelines`] use those.
     ClusterPort(NodeIndex),
+    /// The operator wants the single keyspace of that number sharded, and asks until it is.
+    Shard(u8),
+    /// The operator wants only a rehearsal of that.
+    Rehearse(u8),
+    /// The operator calls that off, unless it is too late.
+    Cancel(u8),
+    /// A node stores topologies so many milliseconds late. 0 ends that.
+    NodeLag(NodeIndex, u32),
+    /// Further clients change large collections in a single keyspace of their own, and walk over its keys.
+    Collections,
 }
 
 /// A way of clients that random draws would seldom give.
@@ -154,6 +165,11 @@ impl Strain {
             ("damage", [node]) => Strain::Damage(parse_node(node)?),
             ("cluster-port", [node]) => Strain::ClusterPort(parse_node(node)?),
             ("moved", []) => Strain::Moved,
+            ("shard", [number]) => Strain::Shard(parse_bounded(number, KEYSPACE_COUNT_MAX - 1)?),
+            ("rehearse", [number]) => Strain::Rehearse(parse_bounded(number, KEYSPACE_COUNT_MAX - 1)?),
+            ("cancel", [number]) => Strain::Cancel(parse_bounded(number, KEYSPACE_COUNT_MAX - 1)?),
+            ("lag", [node, ms]) => Strain::NodeLag(parse_node(node)?, parse_bounded(ms, SLOW_MS_MAX)?),
+            ("collections", []) => Strain::Collections,
             ("backups", []) => Strain::Backups,
             ("patient", []) => Strain::Patient,
             ("listen", []) => Strain::Listen,
@@ -167,7 +183,10 @@ impl Strain {
     /// Whether it leaves something to heal.
     pub(crate) fn is_fault(self) -> bool {
         match self {
-            Strain::Sync(_, amount) | Strain::Narrow(amount) | Strain::Lag(amount) => amount > 0,
+            Strain::Sync(_, amount)
+            | Strain::Narrow(amount)
+            | Strain::Lag(amount)
+            | Strain::NodeLag(_, amount) => amount > 0,
             Strain::HungLog(_) | Strain::HungReads(_) | Strain::Low(_) | Strain::Small(_) => true,
             Strain::Size(..) | Strain::Room(..) => true,
             _ => false,
@@ -207,6 +226,11 @@ impl fmt::Display for Strain {
             Strain::Damage(node) => write!(f, "damage {node}"),
             Strain::ClusterPort(node) => write!(f, "cluster-port {node}"),
             Strain::Moved => f.write_str("moved"),
+            Strain::Shard(number) => write!(f, "shard {number}"),
+            Strain::Rehearse(number) => write!(f, "rehearse {number}"),
+            Strain::Cancel(number) => write!(f, "cancel {number}"),
+            Strain::NodeLag(node, ms) => write!(f, "lag {node} {ms}"),
+            Strain::Collections => f.write_str("collections"),
             Strain::Backups => f.write_str("backups"),
             Strain::Patient => f.write_str("patient"),
             Strain::Listen => f.write_str("listen"),

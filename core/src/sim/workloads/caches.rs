@@ -6,6 +6,7 @@ mod limits;
 
 use super::Workload;
 use super::context::{Context, Pending};
+use super::sharding;
 use crate::base::{KeyspaceId, Micros, Random};
 use crate::data::{Op, Reply};
 use crate::ring::{CacheLimits, EvictionPolicy};
@@ -28,7 +29,7 @@ const HOUR_MS: u64 = 3_600_000;
 pub(crate) struct Caches {
     random: Random,
     limits: Limits,
-    /// One for each hash tag. With only one, the keyspace is single.
+    /// One for each hash tag. With only one, the keyspace is single for good.
     checkers: Vec<Forgotten>,
     /// For each request: the hash tag, the change, and what was known of the limits.
     open: Pending<(usize, Change, Known)>,
@@ -47,9 +48,11 @@ impl Caches {
             _ => None,
         })?;
         let mut random = Random::named(options.seed, "caches");
-        let is_single = random.chance(1, 2);
+        let is_sharded_later = sharding::is_wanted(script, KEYSPACE);
+        let is_single = !is_sharded_later && random.chance(1, 2);
         let checkers = alloc::vec![Forgotten::new(is_single); if is_single { 1 } else { 3 }];
-        let limits = Limits::new(CacheLimits { bytes_max, ..CacheLimits::default() }, is_single);
+        let limits =
+            Limits::new(CacheLimits { bytes_max, ..CacheLimits::default() }, is_single || is_sharded_later);
         Some(Caches { random, limits, checkers, open: Pending::new() })
     }
 

@@ -8,7 +8,7 @@ mod threads;
 mod tests;
 
 pub use commands::{Parsed, commands, parse};
-pub use threads::{ClientId, PAUSE_MIN, Threads};
+pub use threads::{ClientId, PAUSE_MIN, Socket, Threads};
 
 use crate::base::{KeyspaceId, Micros, Now, Random};
 use crate::command::{

@@ -11,6 +11,7 @@ mod bank;
 mod caches;
 mod calls;
 mod client;
+mod collections;
 mod guest;
 mod key_order;
 mod keys;
@@ -18,6 +19,7 @@ mod listeners;
 mod pipelines;
 mod redirections;
 mod sessions;
+mod sharding;
 mod steady;
 mod workers;
 mod write_once;
@@ -31,7 +33,7 @@ pub(super) use context::{Context, sender_of};
 pub use guest::{Guest, GuestAnswer, SubmitError};
 pub(super) use steady::{FILL_BYTES, FILL_EVERY_MS, key_of};
 
-use crate::base::ShardIndex;
+use crate::base::{KeyspaceId, ShardIndex};
 use crate::data::{Feed, Reply};
 use crate::ring::Mode;
 use crate::sim::cluster::{Audits, Timer, WorkloadId};
@@ -43,6 +45,7 @@ use bank::Banks;
 use caches::Caches;
 use calls::Calls;
 use client::has_wild_clocks;
+use collections::Collections;
 use core::any::Any;
 use core::fmt;
 use key_order::KeyOrder;
@@ -50,6 +53,7 @@ use keys::KeyClients;
 use listeners::Listeners;
 use pipelines::Pipelines;
 use sessions::Sessions;
+use sharding::Operator;
 use steady::Steady;
 use workers::Workers;
 use write_once::WriteOnce;
@@ -72,6 +76,9 @@ pub(crate) trait Workload: Any + Send {
 
     /// A shard reports on its change feed.
     fn on_feed(&mut self, _: &mut Context<'_>, _: NodeIndex, _: ShardIndex, _: &Feed) {}
+
+    /// A leader has found that a command of that keyspace would behave differently if it were sharded.
+    fn on_difference(&mut self, _: KeyspaceId) {}
 
     /// A node has stopped, so its open requests get no answer.
     fn on_crash(&mut self, _: &mut Context<'_>, _: NodeIndex) {}
@@ -120,6 +127,8 @@ impl Workloads {
             Pipelines::of(options, script).map(boxed),
             Backups::of(options, script).map(boxed),
             KeyOrder::of(options, script).map(boxed),
+            Collections::of(options, script).map(boxed),
+            Operator::of(options, script).map(boxed),
         ];
         Workloads {
             keys: KeyClients::new(options, script),

@@ -8,6 +8,7 @@ use super::Workload;
 use super::connection::{ClientId, Threads};
 use super::context::Context;
 use super::redirections::{self, Redirections, slot_of_lane};
+use super::sharding;
 use crate::base::{KeyspaceId, Micros, Random, Slot};
 use crate::control::KeyspaceRequest;
 use crate::data::Reply;
@@ -32,8 +33,9 @@ const TRY_COUNT_MAX: usize = 3_000_000;
 
 pub(crate) struct Pipelines {
     random: Random,
-    /// With only one, the keyspace is single.
+    /// With only one, commands use keys of any slots.
     lane_count: u8,
+    is_single: bool,
     threads: Threads,
     connections: [Option<Connection>; CONNECTION_COUNT],
     /// The operations of all lanes.
@@ -60,12 +62,15 @@ impl Pipelines {
         let mut random = Random::named(options.seed, "pipelines");
         let is_wanted = script.has(|action| *action == Action::Strain(Strain::Pipelines));
         let redirections = Redirections::of(script);
+        let is_sharded_later = sharding::is_wanted(script, KEYSPACE);
+        let lane_count = match redirections {
+            Some(_) => redirections::LANE_COUNT,
+            None if !is_sharded_later && random.chance(2, 3) => 1,
+            None => 3,
+        };
         (is_wanted && options.mode == Mode::Strong).then(|| Pipelines {
-            lane_count: match redirections {
-                Some(_) => redirections::LANE_COUNT,
-                None if random.chance(2, 3) => 1,
-                None => 3,
-            },
+            lane_count,
+            is_single: lane_count == 1 || is_sharded_later,
             redirections,
             random,
             connections: Default::default(),
@@ -172,7 +177,7 @@ impl Pipelines {
         let request = KeyspaceRequest {
             keyspace: Keyspace { id: KEYSPACE, ..Keyspace::strong(cx.cluster.options.n) },
             is_new: true,
-            is_single: self.lane_count == 1,
+            is_single: self.is_single,
             limits: Default::default(),
         };
         cx.cluster.deliver(cx.cluster.now, node, Input::AlterKeyspace(request));
@@ -195,6 +200,16 @@ impl Pipelines {
                 let Some(index) = index else { continue };
                 let (lane, operation) = &mut self.history[index];
                 operation.outcome = outcome_of(&answer, operation.is_exec, cx.cluster.now);
+                if answer.starts_with(b"-")
+                    && !matches!(operation.outcome, Outcome::Done(..))
+                    && cx.cluster.is_settled()
+                {
+                    let error = String::from_utf8_lossy(&answer);
+                    cx.report(
+                        Checker::C12,
+                        format!("a command that had to succeed has got {}", error.trim_end()),
+                    );
+                }
                 let Some(redirections) = &mut self.redirections else { continue };
                 if is_moved || (follows_redirection && answer.starts_with(b"-EXECABORT")) {
                     operation.outcome = Outcome::NotDone;

@@ -134,6 +134,9 @@ impl World {
             Strain::Sync(node, ms) if let Some(host) = self.cluster.host(node) => {
                 host.strains.sync = span(ms)
             }
+            Strain::NodeLag(node, ms) if let Some(host) = self.cluster.host(node) => {
+                host.strains.lag = span(ms)
+            }
             Strain::HungLog(node) if let Some(host) = self.cluster.host(node) => {
                 host.strains.is_log_hung = true
             }

@@ -405,7 +405,9 @@ impl World {
                 Output::Feed(shard, feed) => {
                     self.each_workload(|workload, cx| workload.on_feed(cx, at, shard, &feed))
                 }
-                Output::Difference(..) => {}
+                Output::Difference(keyspace, _) => {
+                    self.each_workload(|workload, _| workload.on_difference(keyspace))
+                }
                 Output::Notice(Notice::Left) => end = Some(String::new()),
                 Output::Notice(Notice::Refused(reason)) => end = Some(reason),
                 Output::Notice(_) => {}
@@ -413,6 +415,9 @@ impl World {
         }
         self.collect(at);
         self.checkers.after_turn(&self.cluster, &mut self.findings, at);
+        if let Some(sharding) = &mut self.checkers.sharding {
+            sharding.after_turn(&mut self.cluster, &mut self.findings, at);
+        }
         if let Some(reason) = end {
             self.join_again(at);
             self.end_of_membership(at, reason);

@@ -248,6 +248,11 @@ impl Threads {
 }
 
 impl Socket {
+    /// How many of its commands were counted for the preflight of sharding when they were planned.
+    pub fn difference_count(&self) -> u64 {
+        self.connection.client.difference_count
+    }
+
     fn has_news(&self) -> bool {
         !self.arrived.is_empty()
             || !self.replies.is_empty()
