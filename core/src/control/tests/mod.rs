@@ -8,6 +8,7 @@ mod leaving;
 mod liveness;
 mod refills;
 mod settings;
+mod sharding;
 mod upgrading;
 mod world;
 mod zones;

@@ -340,6 +340,11 @@ impl World {
         let epoch = self.view(asked).unwrap().topology.epoch;
         self.feed(asked, Input::AlterKeyspace(epoch, request));
     }
+    pub fn ask_sharding(&mut self, asked: usize, request: crate::ring::ShardingRequest) {
+        let epoch = self.view(asked).unwrap().topology.epoch;
+        self.feed(asked, Input::Sharding(epoch, request));
+    }
+
     pub fn set_users(&mut self, asked: usize, request: crate::control::UsersRequest) {
         self.feed(asked, Input::SetUsers(request));
     }

@@ -2,6 +2,7 @@
 //! touches. The answers are compared with those of a real Redis by a test of the server.
 
 mod additions;
+mod copying;
 mod expiry;
 mod field_ends;
 mod flush;
@@ -38,6 +39,8 @@ struct Partition {
     version: Version,
     /// Keys that have ended by this time are hidden, but not removed.
     agreed_ms: Option<u64>,
+    /// The epoch of the attempt to shard its keyspace, or 0.
+    attempt: u64,
 }
 
 /// Counts the records that are read.
@@ -68,7 +71,7 @@ impl Partition {
         let mut draft =
             Draft::new(&mut records, self.totals, Time { agreed_ms: self.agreed_ms, ..Time::UNKNOWN });
         (draft.version, draft.value_bytes_max, draft.answer_bytes_max) = (self.version, 1 << 16, 1 << 18);
-        (draft.has_all_keys, draft.flushing) = (true, Some(FLUSHING));
+        (draft.has_all_keys, draft.flushing, draft.copying.attempt) = (true, Some(FLUSHING), self.attempt);
         let run = |command: &Command| {
             draft.begin();
             let response = command.run(&mut draft, None);
@@ -385,6 +388,12 @@ fn draw_line(random: &mut Random, name: &str) -> String {
     words.join(" ")
 }
 
+/// All calls but those of the copier, whose arguments are stored records. `tests/copying.rs` tries those.
+fn drawn_definitions() -> impl Iterator<Item = &'static Definition> {
+    Definition::all()
+        .filter(|definition| super::copying::COMMANDS.iter().all(|it| it.name != definition.name))
+}
+
 /// Keys of one type on both sides of the inline limit, a key of another type, and commands that are mostly of the first type.
 fn draw_run(seed: u64) -> (Partition, Vec<String>) {
     let (random, mut partition, table) = (
@@ -392,7 +401,7 @@ fn draw_run(seed: u64) -> (Partition, Vec<String>) {
         Partition { agreed_ms: Some(1), ..Partition::default() },
         seed as usize % KINDS.len(),
     );
-    let (kind, all) = (KINDS[table], Definition::all().collect::<Vec<_>>());
+    let (kind, all) = (KINDS[table], drawn_definitions().collect::<Vec<_>>());
     partition.fill(kind, "small", 0..4);
     partition.fill(kind, "edge", 0..if kind == Kind::SortedSet { 64 } else { 128 });
     partition.fill(kind, "large", 0..if random.chance(1, 4) { REMOVED_ONE_BY_ONE + 200 } else { 140 });
@@ -436,7 +445,7 @@ fn look_at(call: &Call, partition: &Partition) {
 
 #[test]
 fn any_arguments_leave_the_records_consistent() {
-    let mut idle: BTreeSet<&str> = Definition::all().map(|definition| definition.name).collect();
+    let mut idle: BTreeSet<&str> = drawn_definitions().map(|definition| definition.name).collect();
     for seed in 0..360 {
         let (mut partition, lines) = draw_run(seed);
         for line in lines {
