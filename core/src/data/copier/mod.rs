@@ -11,8 +11,9 @@
 
 mod call;
 mod reader;
-mod run;
 mod targets;
+
+mod run;
 
 use super::catch_up::Progress;
 use super::client::{Reply, RequestId};

@@ -17,6 +17,8 @@ use crate::value::{Response, barrier_call};
 const ROUND_COUNT_MAX: u32 = 10;
 /// While engines are behind, the copier takes this part of the rate at which they let clients write.
 const RATE_PART: u64 = 2;
+/// That rate changes from moment to moment, so the copier tries another page after this time.
+const THROTTLE_MAX: Micros = Micros::from_millis(500);
 
 #[derive(Debug, Clone)]
 pub struct Run {
@@ -192,7 +194,7 @@ impl Run {
             None => self.targets.on_reply(cx, id, reply).map(|bytes| {
                 if let Some(rate) = write_rate {
                     let share = Micros(RATE_PART * bytes * 1_000_000 / rate.max(1));
-                    self.throttled_until = self.throttled_until.max(now) + share;
+                    self.throttled_until = (self.throttled_until.max(now) + share).min(now + THROTTLE_MAX);
                 }
             }),
         };
