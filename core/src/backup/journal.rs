@@ -9,11 +9,9 @@ use super::overlay::{Merge, Overlay};
 use super::protocol::{Answer, JournalQuery, Query, WRONG_ANSWER};
 use crate::base::{MemberId, Micros, Order};
 use crate::data::JournalId;
-use crate::message::Summary;
-use crate::message::{JournalPage, Step, StepId};
+use crate::message::{JournalPage, Step, StepId, Summary};
 use crate::ring::Member;
-use crate::value::Phase;
-use crate::value::{BEHIND_ELEMENTS, Span};
+use crate::value::{BEHIND_ELEMENTS, Phase, Span};
 use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
 

@@ -6,8 +6,7 @@ use super::io::{Entry, Failure, Header, Output, Outputs, Progress, Record, Summa
 use super::journal::{Halt, JournalReader};
 use super::overlay::{Merge, Merged};
 use super::pages::Pages;
-use super::protocol::Survey;
-use super::protocol::{Answer, Cursor};
+use super::protocol::{Answer, Cursor, Survey};
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId, ShardIndex, VecMap, VecSet};
 use crate::data::{BackupKey, JournalBackup, JournalId};
 use crate::ring::{Extension, Keyspace};

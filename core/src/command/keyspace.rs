@@ -10,14 +10,11 @@ use super::difference;
 use super::error::{CommandError, err, integer, is, no_member, syntax};
 use super::mode_advice::NO_DATABASE;
 use super::route::Route;
-use super::scope::Caller;
-use super::scope::Scope;
+use super::scope::{Caller, Scope};
 use super::task::{Fallback, Flush, OneStep, RandomWalk, ScanWalk, SlotKeys, Task, TaskKind, Walk};
 use crate::base::{KeyspaceId, PartitionId, Slot};
-use crate::ring::source_of;
-use crate::ring::{ClusterView, SLOT_COUNT, SlotMap, partition_of};
-use crate::value::Cause;
-use crate::value::{Call, Definition, Kind, place_of};
+use crate::ring::{ClusterView, SLOT_COUNT, SlotMap, partition_of, source_of};
+use crate::value::{Call, Cause, Definition, Kind, place_of};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
 

@@ -6,8 +6,7 @@ use super::difference;
 use super::error::{CommandError, err};
 use crate::base::{KeyspaceId, Slot, Writer};
 use crate::ring::slot_of;
-use crate::value::Call;
-use crate::value::Difference;
+use crate::value::{Call, Difference};
 use alloc::{boxed::Box, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
 

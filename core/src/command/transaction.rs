@@ -21,10 +21,8 @@ use super::scope::{Caller, Scope};
 use super::task::{Batch, Fallback, OneStep, Part, Shape, Step, Task, TaskKind};
 use crate::base::{KeyspaceId, Slot};
 use crate::data::Op;
-use crate::ring::SameSlot;
-use crate::ring::slot_of;
-use crate::value::{Call, Command, Packed};
-use crate::value::{Cause, Difference};
+use crate::ring::{SameSlot, slot_of};
+use crate::value::{Call, Cause, Command, Difference, Packed};
 use alloc::{boxed::Box, format, sync::Arc, vec::Vec};
 use bytes::Bytes;
 

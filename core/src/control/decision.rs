@@ -27,9 +27,8 @@ use crate::base::{Bug, Epoch, MemberId, Micros, PartitionId};
 use crate::message::{Ballot, ControlMessage, Expected, Header, Introduction, JoinRequest, Trust, Word};
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Step};
-use crate::ring::Transition;
 use crate::ring::{
-    Conflict, ConflictKind, Extension, Folder, Member, PartitionState, Report, Topology, fence,
+    Conflict, ConflictKind, Extension, Folder, Member, PartitionState, Report, Topology, Transition, fence,
 };
 use alloc::{boxed::Box, format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;

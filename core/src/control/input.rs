@@ -8,8 +8,7 @@ use super::planning::setting::Setting;
 use super::planning::users::UsersRequest;
 use crate::base::{Epoch, MemberId, PartitionId};
 use crate::message::ControlMessage;
-use crate::ring::ShardingRequest;
-use crate::ring::{Report, ShardUse};
+use crate::ring::{Report, ShardUse, ShardingRequest};
 use alloc::vec::Vec;
 
 /// What happened.

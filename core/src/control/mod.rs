@@ -64,9 +64,9 @@ pub use spread::Spread;
 use crate::base::{Bug, Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, Random, Reader};
 use crate::message::{ControlMessage, Header, JoinRequest, Word};
 use crate::register::{Answer, Proposal, Proposer};
-use crate::ring::ShardingRequest;
 use crate::ring::{
-    ClusterView, Disks, Folder, Liveness, Member, Report, ShardUse, SlotMap, Topology, View, fence,
+    ClusterView, Disks, Folder, Liveness, Member, Report, ShardUse, ShardingRequest, SlotMap, Topology, View,
+    fence,
 };
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;

@@ -4,10 +4,10 @@
 use super::client::{Op, ReadReply, Refusal, Reply, WriteReply, check_size};
 use super::relay::{ReplyKind, Transactions};
 use super::store::cell_of;
-use crate::ring::SameSlot;
-use crate::ring::is_of_slot;
-use crate::value::{Call, Draft, Effect, Expiry, Held, Response, Script, Stop, Transaction, Verdict};
-use crate::value::{Cause, Difference};
+use crate::ring::{SameSlot, is_of_slot};
+use crate::value::{
+    Call, Cause, Difference, Draft, Effect, Expiry, Held, Response, Script, Stop, Transaction, Verdict,
+};
 use crate::version::{ExpireWhen, Stamp};
 use alloc::string::ToString;
 use alloc::vec::Vec;

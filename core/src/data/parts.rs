@@ -2,8 +2,7 @@
 
 use super::available::Available;
 use super::catch_up::Standing;
-use super::client::Reply;
-use super::client::{Client, Op, Refusal};
+use super::client::{Client, Op, Refusal, Reply};
 use super::context::{Context, Envelope, IN_FLIGHT_MAX, Part};
 use super::copier::Copier;
 use super::gate::STARTING;

@@ -28,14 +28,12 @@ pub use readiness::{Links, why_unavailable, why_unready};
 pub use remedy::Remedy;
 pub use route::{Wanted, deliver, shard_of, told, wanted};
 
-use crate::base::KeyspaceId;
-use crate::base::{MemberId, Micros, Now, PartitionId, ShardIndex};
+use crate::base::{KeyspaceId, MemberId, Micros, Now, PartitionId, ShardIndex};
 use crate::control::{self, Assignment, Control, Departure, Destination, Notice};
 use crate::data::{self, Reply, Request, RequestId, Shard, Standing, Work, WorkDone};
 use crate::lsm;
 use crate::message::{JournalPacket, PeerMessage};
-use crate::ring::ClusterView;
-use crate::ring::ShardingRequest;
+use crate::ring::{ClusterView, ShardingRequest};
 use crate::value::Difference;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;

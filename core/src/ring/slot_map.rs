@@ -12,8 +12,7 @@ use super::cluster_view::ClusterView;
 use super::sharding::{source_of, target_of};
 use super::slot::partition_of;
 use super::topology::PartitionState;
-use crate::base::KeyspaceId;
-use crate::base::{MemberId, PartitionId, Slot};
+use crate::base::{KeyspaceId, MemberId, PartitionId, Slot};
 use alloc::{collections::VecDeque, format, sync::Arc, vec::Vec};
 
 /// A node remembers so many sets of its own slots, for the scans that began with them.

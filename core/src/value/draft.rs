@@ -15,10 +15,9 @@ pub(super) use notes::Written;
 pub use sweep::Sweeping;
 
 use super::difference::Difference;
-use super::layout::Phase;
 use super::layout::{
-    FieldEnds, Held, Indexed, KEY_HEAD_BYTES, Kind, Totals, Version, element_record, end_record, gone_at_ms,
-    hash_of, key_record, key_record_for_lookup,
+    FieldEnds, Held, Indexed, KEY_HEAD_BYTES, Kind, Phase, Totals, Version, element_record, end_record,
+    gone_at_ms, hash_of, key_record, key_record_for_lookup,
 };
 use super::{
     ANSWER_BYTES_MAX, Budget, Expiry, Gaps, Meter, Position, ResponseIndex, STEP_BYTES_MAX, Span, WriteSet,

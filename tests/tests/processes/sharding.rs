@@ -1,18 +1,16 @@
 //! `kvorum keyspace shard`: its check, the rehearsal, the copy and its stops, and the database afterwards.
 
-use kvorum_tests::caches;
 use kvorum_tests::cluster::{Cluster, REDIS_MODE};
 use kvorum_tests::cluster_port::{add_cluster_port, cluster_address, master, wait_masters};
 use kvorum_tests::command_line::{Following, done, restored, run};
 use kvorum_tests::conversation::{
     ask, ask_until_done, client, converse, info, line_of, next, pipeline, play,
 };
-use kvorum_tests::dataset;
-use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, complaint};
 use kvorum_tests::problems::{status, wait_no_problems, wait_problem};
 use kvorum_tests::resp::Client;
 use kvorum_tests::wait::{until, until_true};
+use kvorum_tests::{caches, dataset, http};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

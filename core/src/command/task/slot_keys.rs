@@ -2,12 +2,10 @@
 //! slot's whole partition.
 
 use super::walk::Walk;
-use crate::base::KeyspaceId;
-use crate::base::Slot;
+use crate::base::{KeyspaceId, Slot};
 use crate::command::reply::Replies;
 use crate::data::{Op, Page};
-use crate::ring::slot_of;
-use crate::ring::{partition_of, target_of};
+use crate::ring::{partition_of, slot_of, target_of};
 use alloc::vec::Vec;
 use bytes::Bytes;
 

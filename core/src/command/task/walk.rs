@@ -4,8 +4,7 @@
 //! Owners leave deleted and expired keys out of a page, but have to look at them first. A walk that is to find ten keys
 //! may therefore look at millions, so `SCAN` and `RANDOMKEY` also limit how many keys are looked at.
 
-use crate::base::KeyspaceId;
-use crate::base::PartitionId;
+use crate::base::{KeyspaceId, PartitionId};
 use crate::data::{Op, Page, PageEntry};
 use crate::ring::{ClusterView, source_of, targets_of};
 use crate::value::{cursor_of, hash_at};

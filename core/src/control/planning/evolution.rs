@@ -28,8 +28,7 @@ use super::users::UsersRequest;
 use super::waiting::{self, RoomRequest, Wish};
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::ShardingRequest;
-use crate::ring::{Extension, Former, Member, PartitionState, Topology, fence};
+use crate::ring::{Extension, Former, Member, PartitionState, ShardingRequest, Topology, fence};
 use alloc::vec::Vec;
 
 /// Most members of a cluster.

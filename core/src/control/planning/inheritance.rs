@@ -7,8 +7,7 @@
 use super::sharding::after_recovery;
 use crate::base::Reader;
 use crate::control::consensus::decided::ancestry;
-use crate::ring::Sharding;
-use crate::ring::{Ancestry, Extension, Keyspace, Settings, Topology};
+use crate::ring::{Ancestry, Extension, Keyspace, Settings, Sharding, Topology};
 use alloc::vec::Vec;
 
 /// The settings of the last topology that this node had in its former lineage.

@@ -1,12 +1,10 @@
 //! A client of this node that waits, what it has submitted, and the reply that it gets.
 
-use crate::base::KeyspaceId;
-use crate::base::{Bug, MemberId, Micros};
+use crate::base::{Bug, KeyspaceId, MemberId, Micros};
 use crate::data::calls::StepFacts;
 use crate::data::client::{Client, Presence, Refusal, Reply, RequestId};
 use crate::data::context::Context;
-use crate::data::relay::Relayed;
-use crate::data::relay::{ReplyKind, Transactions};
+use crate::data::relay::{Relayed, ReplyKind, Transactions};
 use crate::data::store::JournalId;
 use crate::data::timing::wait_max;
 use crate::value::{Stop, Transaction, Verdict};

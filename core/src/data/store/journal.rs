@@ -26,8 +26,7 @@ use crate::base::{
 use crate::lsm::{self, BlockCache, Db, ScanRange, Ticket};
 use crate::message::{Ballot, JournalHistory as History, Step, StepId, Summary};
 use crate::storage::Storage;
-use crate::value::Phase;
-use crate::value::{Held, Totals, element_in, end_record, field_end_record, key_in};
+use crate::value::{Held, Phase, Totals, element_in, end_record, field_end_record, key_in};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;

@@ -10,8 +10,7 @@
 //! the turn.
 
 use super::attempts::State;
-use super::request::Unanswered;
-use super::request::{AfterDecline, Request};
+use super::request::{AfterDecline, Request, Unanswered};
 use crate::base::Micros;
 use crate::base::trace::{Answered, Ended, Verb};
 use crate::data::client::{Presence, Refusal, RequestId, Requester};

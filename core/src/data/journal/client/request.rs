@@ -9,16 +9,14 @@ use crate::base::{Bug, MemberId, Members, Micros};
 use crate::data::calls::StepFacts;
 use crate::data::client::{Presence, Refusal};
 use crate::data::context::Context;
-use crate::data::journal::caller::Submission;
-use crate::data::journal::caller::{Caller, Replier, Verdicts, refusal_for};
+use crate::data::journal::caller::{Caller, Replier, Submission, Verdicts, refusal_for};
 use crate::data::journal::inbox::texts_of;
 use crate::data::journal::paxos::{Leadership, ReplyTo, candidates};
 use crate::data::relay::ReplyKind;
 use crate::data::store::JournalId;
 use crate::data::timing::{ABANDONED_AFTER, DECLINE_MARGIN, PASSED_OVER_FOR, TICK_EVERY};
 use crate::message::{Decline, JournalMessage as Message, JournalRequest, OpId, RefusedWhy};
-use crate::value::Stop;
-use crate::value::{Answers, Effect, Transaction, Verdict};
+use crate::value::{Answers, Effect, Stop, Transaction, Verdict};
 use crate::version::{Actor, Hlc, Stamp};
 use alloc::{boxed::Box, format, sync::Arc, vec::Vec};
 

@@ -2,14 +2,12 @@
 
 use crate::base::{BTreeMap, RecordPage, checksum, checksum_seeded};
 use crate::data::context::Context;
-use crate::data::io::Output;
-use crate::data::io::Tables;
+use crate::data::io::{Output, Tables};
 use crate::data::store::JournalId;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
 use crate::lsm::{self, CacheShards};
 use crate::storage::Storage;
-use crate::value::Difference;
-use crate::value::{Position, Records, Span, Stop, Version};
+use crate::value::{Difference, Position, Records, Span, Stop, Version};
 use alloc::boxed::Box;
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::{Buf, Bytes};

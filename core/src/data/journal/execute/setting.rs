@@ -8,8 +8,7 @@ use crate::data::store::JournalId;
 use crate::data::timing::IN_PLACE_TIME;
 use crate::message::{Ballot, StepId};
 use crate::ring::Stage;
-use crate::value::{Budget, Draft, EventClasses, Meter, Quota, Records, Time, Totals};
-use crate::value::{Copying, Phase};
+use crate::value::{Budget, Copying, Draft, EventClasses, Meter, Phase, Quota, Records, Time, Totals};
 
 #[derive(Debug, Clone)]
 pub struct Setting {
