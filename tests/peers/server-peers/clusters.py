@@ -65,18 +65,22 @@ class Cluster(Side):
         return count, told["secs"]
 
 
+def wait_until_still(nodes: Sequence[Kvorum]) -> None:
+    """Waits until each node knows all others, and no partition moves."""
+
+    def is_still(node: Kvorum) -> bool:
+        time.sleep(0.05)
+        status = json.loads(node.fetch("/status"))
+        settled = [it for it in status["nodes"] if it["state"] == "up" and not it["refilling"] and not it["releasing"]]
+        return len(settled) == len(nodes) and not status["moving"]
+
+    for node in nodes:
+        node.wait_until("its partitions moved", partial(is_still, node))
+
+
 class Ring(Cluster):
     def __init__(self, nodes: Sequence[Kvorum], ports: Sequence[int]) -> None:
-        """Waits until each node knows all others, and no partition moves."""
-
-        def is_still(node: Kvorum) -> bool:
-            time.sleep(0.05)
-            status = json.loads(node.fetch("/status"))
-            settled = [it for it in status["nodes"] if it["state"] == "up" and not it["refilling"] and not it["releasing"]]
-            return len(settled) == len(nodes) and not status["moving"]
-
-        for node in nodes:
-            node.wait_until("its partitions moved", partial(is_still, node))
+        wait_until_still(nodes)
         self.partition_count = len(json.loads(nodes[0].fetch("/status"))["partitions"])
         super().__init__(nodes, ports)
 
