@@ -94,6 +94,7 @@ mod member_plans;
 mod new_addresses;
 mod placement;
 mod sharding;
+mod sharding_under_load;
 mod unattended;
 mod unnamed_keys;
 mod upgrade;
