@@ -4,7 +4,7 @@
 //! it must show the release's behaviour or a refusal, and released nodes must read the same result.
 
 use super::writers::{STRONG, connect};
-use kvorum_tests::command_line::done;
+use kvorum_tests::command_line::{done, refused};
 use kvorum_tests::conversation::{converse, pipeline, shown};
 use kvorum_tests::node::{Node, PATIENCE, binary};
 use kvorum_tests::resp::Reply;
@@ -20,6 +20,7 @@ const TRIALS: &[fn(&Trial<'_>)] = &[
     scripts_select,
     any_owner_runs_harmless_commands,
     all_see_a_backlog_delivered_and_dropped,
+    a_rehearsal_waits_for_the_gate,
 ];
 
 struct Trial<'a> {
@@ -140,6 +141,18 @@ fn a_script_changes_all(Trial { nodes, through, name }: &Trial<'_>) {
     for node in *nodes {
         assert_eq!(ask(node, &["HGET", name, "runs"]), Reply::bulk("1"), "through {}", node.name);
     }
+}
+
+fn a_rehearsal_waits_for_the_gate(Trial { nodes, through, .. }: &Trial<'_>) {
+    let url = through.url();
+    let rehearse = ["keyspace", "shard", "7", "--rehearse", "--accept-changes", "--admin", &url];
+    if nodes.iter().all(is_upgraded) {
+        done(&rehearse);
+        done(&["keyspace", "shard", "7", "--cancel", "--admin", &url]);
+    } else {
+        refused(&rehearse, if is_upgraded(through) { "finish the upgrade" } else { "older version" });
+    }
+    assert_eq!(connect(through.listen, 7).unwrap().ask(&["SINTER", "a", "b"]).unwrap().error(), "");
 }
 
 /// In database 7, a single keyspace without load. Any node goes on from the cursor of any other.
