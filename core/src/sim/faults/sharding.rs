@@ -3,11 +3,12 @@
 //! The operator rehearses, begins and cancels several times, and each attempt meets a fault of its own. The seed modulo 8
 //! chooses the keyspace and its clients. One seed in eight has no faults, and lets nothing fail.
 
-use super::nemesis::{FAULTS_AT, default_script};
-use crate::base::{Micros, Random};
-use crate::ring::Durability;
+use super::nemesis::{FAULTS_AT, LOAD_AT, default_script};
+use crate::base::{KeyspaceId, Micros, Random};
+use crate::ring::{Durability, source_of};
 use crate::sim::options::{FaultLevels, Level, Options};
 use crate::sim::script::{Action, Line, NodeIndex, Script, Strain};
+use crate::sim::world::World;
 
 /// The numbers of the keyspaces in which the clients of `collections`, `pipelines` and `cache` work.
 const COLLECTIONS: u8 = 7;
@@ -92,12 +93,34 @@ pub(crate) fn script(options: &Options) -> Script {
         script.push(FAULTS_AT, Action::Strain(demand));
     }
     let random = Random::named(options.seed, "sharding");
-    let mut draft = Draft { script, random, options, has_faults: scene.demand().is_none(), at: FAULTS_AT };
+    let mut draft = Draft {
+        copier: NodeIndex(0),
+        script,
+        random,
+        options,
+        has_faults: scene.demand().is_none(),
+        at: FAULTS_AT,
+    };
     for (turn, keyspace) in (1..).zip(keyspaces) {
+        draft.copier = copier_of(options, &draft.script, *keyspace);
         draft.shard(*keyspace, FAULTS_AT + Micros(turn * options.safety.0 / keyspaces.len() as u64));
     }
     draft.script.sort();
     draft.script
+}
+
+/// The node that copies a keyspace unless it is down: the last owner of its source in the cluster that has just formed.
+fn copier_of(options: &Options, script: &Script, keyspace: u8) -> NodeIndex {
+    let mut forming = script.clone();
+    forming.lines.retain(|line| line.at < LOAD_AT);
+    let mut world = World::new(Options { keep_trace: false, ..options.clone() }, forming);
+    world.run_until(FAULTS_AT);
+    let last_owner = world.cluster.best_view().and_then(|(_, view)| {
+        let owner = view.partition(source_of(KeyspaceId(keyspace)))?.owners.last()?;
+        let name = &view.topology.member(*owner)?.name;
+        world.cluster.hosts.iter().find(|host| host.name == *name)
+    });
+    last_owner.map_or(NodeIndex(0), |host| host.index)
 }
 
 struct Draft<'a> {
@@ -105,6 +128,7 @@ struct Draft<'a> {
     random: Random,
     options: &'a Options,
     has_faults: bool,
+    copier: NodeIndex,
     /// When the operator has last acted.
     at: Micros,
 }
@@ -120,6 +144,9 @@ impl Draft<'_> {
             self.operate(Strain::Cancel(keyspace), [30, 400]);
         }
         self.operate(Strain::Shard(keyspace), [300, 900]);
+        if self.has_faults && self.at + Micros::from_secs(4) < until && self.random.chance(1, 2) {
+            self.add_rival(keyspace);
+        }
         (0..3).for_each(|_| self.add_fault());
         self.at = until;
     }
@@ -129,9 +156,20 @@ impl Draft<'_> {
         self.script.push(self.at, Action::Strain(line));
     }
 
+    /// The copier stands still with its calls under way. The operator begins again on another node, and then it goes on.
+    fn add_rival(&mut self, keyspace: u8) {
+        self.at = self.at + Micros(self.random.between(20_000, 300_000));
+        self.script.push(self.at, Action::Pause(self.copier));
+        self.operate(Strain::Cancel(keyspace), [1_600, 2_000]);
+        self.operate(Strain::Shard(keyspace), [400, 600]);
+        self.script
+            .push(self.at + Micros(self.random.between(200_000, 1_000_000)), Action::Resume(self.copier));
+    }
+
     /// Aims a fault at the attempt that has just begun. It ends before healing.
     fn add_fault(&mut self) {
-        let node = NodeIndex(self.random.below(self.options.nodes.into()) as u8);
+        let any = NodeIndex(self.random.below(self.options.nodes.into()) as u8);
+        let node = if self.random.chance(1, 3) { self.copier } else { any };
         let from = self.at + Micros(self.random.below(700_000));
         let to =
             (from + Micros(self.random.between(100_000, 3_500_000))).min(FAULTS_AT + self.options.safety);
