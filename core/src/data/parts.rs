@@ -98,12 +98,14 @@ impl Parts {
             }
             Relayed::Call { from, client, .. } if !cx.has_journals(client.keyspace) => cx.relay(
                 from,
-                Relayed::Reply { id: client.id, reply: Reply::Refused(STARTING), write_rate: None },
+                Relayed::Reply { id: client.id, reply: Reply::Refused(STARTING), is_engine_behind: false },
             ),
             Relayed::Call { from, client, partition, transaction } => {
                 self.journals.on_copier_call(cx, from, client, (partition, transaction))
             }
-            Relayed::Reply { id, reply, write_rate } => self.copier.on_reply(cx, id, reply, write_rate),
+            Relayed::Reply { id, reply, is_engine_behind } => {
+                self.copier.on_reply(cx, id, reply, is_engine_behind)
+            }
         }
     }
 

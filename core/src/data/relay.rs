@@ -33,6 +33,6 @@ pub(super) enum Relayed {
     Request { client: Client, reply_kind: ReplyKind, transactions: Transactions },
     /// A call of the copier, for the journal in that partition.
     Call { from: ShardIndex, client: Client, partition: PartitionId, transaction: Transaction },
-    /// The reply to such a call, with the [`super::Shard::write_rate`] of the shard that has made it.
-    Reply { id: RequestId, reply: Reply, write_rate: Option<u64> },
+    /// The reply to such a call, and whether the shard that has made it has a [`super::Shard::write_rate`].
+    Reply { id: RequestId, reply: Reply, is_engine_behind: bool },
 }

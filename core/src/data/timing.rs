@@ -200,6 +200,10 @@ pub const FEED_BACKLOG_KEPT_FOR: Micros = sum(FEED_UNCONFIRMED_MAX, times(2, FEE
 
 /// The copier asks for a pause once a round takes less than this.
 pub const COPY_ROUND_MAX: Micros = SILENT_AFTER;
+/// The copier reads pages for this long before it rests.
+pub const COPY_BURST: Micros = Micros::from_millis(100);
+/// Its longest rest.
+pub const COPY_REST_MAX: Micros = BACKGROUND_EVERY;
 /// The copier repeats a call that has failed after this time.
 pub const COPY_RETRY_AFTER: Micros = PAUSE_MIN;
 /// The request time of the copier's calls.

@@ -6,10 +6,11 @@
 //!  barrier ─▶ pages, each with the steps that it may show ─▶ rounds of steps ─▶ pause ─▶ barrier ─▶ last round ─▶ switch
 //! ```
 //!
-//! `reader` reads this node's own copy of the source, `targets` sends each record to its target, and `run` leads one attempt
-//! through the stages above. `docs/internals/sharding.md` has the rules that make it safe.
+//! `reader` reads this node's own copy of the source, `targets` sends each record to its target, `pace` leaves time for
+//! clients, and `run` leads one attempt through the stages above. `docs/internals/sharding.md` has the rules that make it safe.
 
 mod call;
+mod pace;
 mod reader;
 mod targets;
 
@@ -66,8 +67,8 @@ impl Copier {
     }
 
     /// Takes the reply to a call.
-    pub fn on_reply(&mut self, cx: &mut Context, id: RequestId, reply: Reply, write_rate: Option<u64>) {
-        self.run.iter_mut().for_each(|run| run.on_reply(cx, id, &reply, write_rate));
+    pub fn on_reply(&mut self, cx: &mut Context, id: RequestId, reply: Reply, is_engine_behind: bool) {
+        self.run.iter_mut().for_each(|run| run.on_reply(cx, id, &reply, is_engine_behind));
         self.advance(cx);
     }
 

@@ -11,7 +11,7 @@ use crate::value::{BEHIND_ELEMENTS, Entries, Totals};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// A page has at most this part of what the copier may hold.
+/// A page has at most this part of the largest one of a catch-up.
 const PAGE_PART: u32 = 4;
 
 #[derive(Debug, Clone)]

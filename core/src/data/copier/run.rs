@@ -1,6 +1,7 @@
 //! One attempt of the copier: when it reads, when it asks for a pause, and when for the switch.
 
 use super::call::Call;
+use super::pace::Pace;
 use super::reader::Reader;
 use super::targets::Targets;
 use crate::base::{Epoch, Micros};
@@ -15,10 +16,6 @@ use crate::value::{Response, barrier_call};
 
 /// After so many slow rounds it asks for a pause all the same. With a slow disk no round is ever fast.
 const ROUND_COUNT_MAX: u32 = 10;
-/// While engines are behind, the copier takes this part of the rate at which they let clients write.
-const RATE_PART: u64 = 2;
-/// That rate changes from moment to moment, so the copier tries another page after this time.
-const THROTTLE_MAX: Micros = Micros::from_millis(500);
 
 #[derive(Debug, Clone)]
 pub struct Run {
@@ -32,8 +29,8 @@ pub struct Run {
     /// Once all pages are read, outside a pause.
     round: Option<Round>,
     rounds: Rounds,
-    /// No page is read before this time.
-    throttled_until: Micros,
+    /// Until all pages are read.
+    pace: Pace,
     failure: Option<StopReason>,
     /// What it has last asked of control, in which epoch, and when.
     asked: Option<(Epoch, Transition, Micros)>,
@@ -75,7 +72,7 @@ impl Run {
             barrier: None,
             round: None,
             rounds: Rounds::default(),
-            throttled_until: Micros(0),
+            pace: Pace::new(cx.now().mono),
             failure: None,
             asked: None,
         }
@@ -110,7 +107,7 @@ impl Run {
             return if is_applied { self.reader.next_read(cx, true) } else { Ok(None) };
         };
         let wants_more = match pause {
-            _ if !self.reader.has_all_pages() => self.throttled_until <= now,
+            _ if !self.reader.has_all_pages() => self.pace.may_read(now, self.targets.is_idle()),
             Some(pause) => {
                 (self.round, self.rounds) =
                     (None, Rounds { pause_from: now + BETWEEN_PAUSES_MIN, ..Rounds::default() });
@@ -182,21 +179,19 @@ impl Run {
         }
     }
 
-    /// Takes the reply to a call. `write_rate` is what the engines behind that call can take, if they are behind.
-    pub fn on_reply(&mut self, cx: &Context, id: RequestId, reply: &Reply, write_rate: Option<u64>) {
+    /// Takes the reply to a call. `is_engine_behind` says that clients' writes are being slowed down.
+    pub fn on_reply(&mut self, cx: &Context, id: RequestId, reply: &Reply, is_engine_behind: bool) {
         let now = cx.now().mono;
+        if is_engine_behind {
+            self.pace.on_engine_behind();
+        }
         let result = match self.barrier.as_mut().filter(|barrier| barrier.in_flight == Some(id)) {
             Some(barrier) => barrier.call.on_reply(now, reply).map(|response| {
                 barrier.in_flight = None;
                 barrier.index =
                     if let Some(Response::Integer(index)) = response { Some(*index as u64) } else { None };
             }),
-            None => self.targets.on_reply(cx, id, reply).map(|bytes| {
-                if let Some(rate) = write_rate {
-                    let share = Micros(RATE_PART * bytes * 1_000_000 / rate.max(1));
-                    self.throttled_until = (self.throttled_until.max(now) + share).min(now + THROTTLE_MAX);
-                }
-            }),
+            None => self.targets.on_reply(cx, id, reply),
         };
         result.unwrap_or_else(|reason| self.fail(reason));
     }

@@ -12,7 +12,9 @@ use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
 
 /// A call has at most this part of what the copier may hold, unless it is one record.
-const CALL_PART: u64 = 4;
+const CALL_PART: u64 = 2;
+/// The copier holds this part of the largest page of a catch-up. More would lengthen its bursts, and so the waits of clients.
+const HELD_PART: u64 = 2;
 
 #[derive(Debug, Clone)]
 pub struct Targets {
@@ -53,7 +55,7 @@ impl Targets {
             ready: BTreeSet::new(),
             in_flight: BTreeMap::new(),
             bytes: 0,
-            bytes_max: config.catch_up.page_bytes_max.into(),
+            bytes_max: u64::from(config.catch_up.page_bytes_max) / HELD_PART,
             call_count_max: 2 * cx.page_limit() as usize,
         };
         targets_of(keyspace, partition_count).for_each(|partition| targets.change(partition, 0, |_| {}));
@@ -176,19 +178,19 @@ impl Targets {
         });
     }
 
-    /// Takes the reply to a call, and returns the size of the changes that it confirms.
-    pub fn on_reply(&mut self, cx: &Context, id: RequestId, reply: &Reply) -> Result<u64, StopReason> {
-        let Some(partition) = self.in_flight.remove(&id) else { return Ok(0) };
-        let (target, mut confirmed_bytes) = (&mut self.targets[usize::from(partition.0)], 0);
+    /// Takes the reply to a call.
+    pub fn on_reply(&mut self, cx: &Context, id: RequestId, reply: &Reply) -> Result<(), StopReason> {
+        let Some(partition) = self.in_flight.remove(&id) else { return Ok(()) };
+        let target = &mut self.targets[usize::from(partition.0)];
         let (call, bytes) = target.call.as_mut().expect("a call is kept until it is done");
         if let Some(response) = call.on_reply(cx.now().mono, reply)? {
             target.totals = Some(copied_totals(response).ok_or(StopReason::Unreadable)?);
-            (confirmed_bytes, target.call) = (*bytes, None);
+            self.bytes -= *bytes;
+            target.call = None;
         }
         if target.call.is_some() || !target.queue.is_empty() {
             self.ready.insert(partition);
         }
-        self.bytes -= confirmed_bytes;
-        Ok(confirmed_bytes)
+        Ok(())
     }
 }

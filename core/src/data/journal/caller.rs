@@ -67,9 +67,10 @@ impl Caller {
     #[inline]
     pub fn reply(self, cx: &mut Context, reply: Reply) {
         match self.reply_kind {
-            ReplyKind::Copier(shard) => {
-                cx.relay(shard, Relayed::Reply { id: self.client, reply, write_rate: cx.write_rate() })
-            }
+            ReplyKind::Copier(shard) => cx.relay(
+                shard,
+                Relayed::Reply { id: self.client, reply, is_engine_behind: cx.write_rate().is_some() },
+            ),
             _ => cx.reply(self.client, reply),
         }
     }
