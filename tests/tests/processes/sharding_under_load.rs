@@ -31,6 +31,8 @@ use std::time::{Duration, Instant};
 const NODE_COUNT: usize = 5;
 const COPY_COUNT: f64 = 3.0;
 const MEMORY_MIB: u64 = 256;
+/// What `docs/reference/settings.md` promises for that `--memory`: it, half of it for clients, and 30 MiB.
+const PEAK_MIB_MAX: u64 = MEMORY_MIB + MEMORY_MIB / 2 + 30;
 const WRITER_COUNT: u64 = 16;
 /// A writer goes through so many kinds of writes in turn. Its longest pipeline has each of them once.
 const KIND_COUNT: u64 = 25;
@@ -562,7 +564,7 @@ fn a_large_database_is_sharded_under_writers_and_a_queue_on_a_quiet_machine() {
     database.wait_for_shares("kvorum_database_bytes", total_bytes);
     cluster.wait_agreed(size.patience());
     assert!(
-        peaks_mib.iter().all(|peak| *peak <= MEMORY_MIB),
+        peaks_mib.iter().all(|peak| *peak <= PEAK_MIB_MAX),
         "{peaks_mib:?} MiB with --memory {MEMORY_MIB}M"
     );
 }
