@@ -155,10 +155,11 @@ impl Journal {
         let Proposal { ballot, step, before, .. } = proposal;
         self.on_decided(before)?;
         let rivals = self.proposals.entry(step.index).or_default();
-        // A step that a sole owner has refused has left no trace, so its ballot is still free.
+        // A step that a sole owner has refused has left no trace, so its ballot is still free. The voters of that step are
+        // not known if the view has changed in the very turn that proposed it.
         rivals.retain(|it| {
             !(it.accepted.is_empty()
-                && it.voters.as_ref().is_some_and(Electorate::is_sole_owner)
+                && it.voters.as_ref().or(proposal.voters.as_ref()).is_some_and(Electorate::is_sole_owner)
                 && it.ballot == ballot)
         });
         if let Some(first) = rivals.iter().find(|it| it.ballot == ballot) {
