@@ -76,6 +76,8 @@ pub(crate) fn options(seed: u64) -> Options {
             (options.faults, options.power_cut) = (FaultLevels::NONE, false);
             (options.joiners, options.leavers, options.zones) = (0, 0, false);
             options.has_queues = scene == Scene::CalmRequests;
+            // As in the profile `slow`. With the smallest memtables an engine cannot keep up with the steady clients alone.
+            options.memtable_bytes = 1 << 20;
         }
         _ => {}
     }
