@@ -18,7 +18,7 @@ use super::planning::learners::Learners;
 use super::planning::newcomers::explain_call_off;
 use super::planning::reports::{Reports, Subject};
 use super::planning::schedule::Schedule;
-use super::planning::sharding::stop_for_room;
+
 use super::recovery::founding::is_succeeded_by;
 use super::recovery::introductions;
 use super::{Control, Departure, Leave, Notice, Setting, Start};
@@ -342,8 +342,7 @@ impl Control {
         self.sharding.keep(|(epoch, _)| *epoch == current.topology.epoch);
         let mut sharding: Vec<_> =
             self.sharding.requested(now).into_iter().map(|(_, request)| request).collect();
-        let own_disk = self.room.disks().members.get(&current.me);
-        sharding.extend(own_disk.and_then(|disk| stop_for_room(&current.extension, disk.space)));
+
         sharding.extend(self.pause_timer.request(now, &current.extension));
         let requests = Requests {
             joins: &self.admission.granted(now, &current.topology),

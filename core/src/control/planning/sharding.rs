@@ -8,8 +8,8 @@ use super::departure::{self, Obstacle};
 use super::evolution::Requests;
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros};
 use crate::ring::{
-    Attempt, ClusterView, DiskSpace, Durability, Extension, Liveness, Sharding, ShardingRequest, Stage,
-    StopReason, Topology, Transition, source_of,
+    Attempt, ClusterView, Durability, Extension, Liveness, Sharding, ShardingRequest, Stage, StopReason,
+    Topology, Transition, source_of,
 };
 use alloc::{format, string::String};
 
@@ -224,12 +224,4 @@ impl PauseTimer {
             transition: Transition::Resume(pause),
         })
     }
-}
-
-/// The request to stop copying, once this node's disk is as full as a move may make it. The rest is for clients.
-pub(in crate::control) fn stop_for_room(extension: &Extension, own: DiskSpace) -> Option<ShardingRequest> {
-    let Sharding { keyspace, stage } = extension.sharding?;
-    let transition = Transition::Stop(stage.attempt()?.epoch, StopReason::NoRoom);
-    (own.total_bytes > 0 && own.free_bytes <= own.floor_bytes)
-        .then_some(ShardingRequest { keyspace, transition })
 }

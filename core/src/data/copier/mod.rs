@@ -72,8 +72,16 @@ impl Copier {
         self.advance(cx);
     }
 
-    /// Tells control of a source that is retired although the view says that its keyspace is single.
+    /// Runs in every shard. It stops an attempt once this disk is as full as a move may make it, because the rest is for clients.
+    /// It also tells control of a source that is retired although the view says that its keyspace is single.
     pub fn tick(&mut self, cx: &mut Context) {
+        if let Some(Sharding { keyspace, stage }) = cx.view().extension.sharding
+            && let Some(attempt) = stage.attempt()
+            && !cx.store.has_room_for_move(0)
+        {
+            let transition = Transition::Stop(attempt.epoch, StopReason::NoRoom);
+            cx.tell_control(ToControl::Sharding(cx.epoch(), ShardingRequest { keyspace, transition }));
+        }
         for keyspace in (0..u16::BITS as u8).map(KeyspaceId) {
             if cx.view().extension.is_single(keyspace)
                 && cx.is_retired(JournalId { partition: source_of(keyspace), keyspace })
