@@ -510,7 +510,8 @@ impl Refusal {
     pub const ABANDONED: Refusal =
         Refusal::TryAgain("it takes long, and its client has hung up while it waited");
     /// All words of [`Refusal::code`], for those who count them.
-    pub const CODES: [&'static str; 6] = ["TRYAGAIN", "CLUSTERDOWN", "NOQUORUM", "INDOUBT", "OOM", "ERR"];
+    pub const CODES: [&'static str; 7] =
+        ["TRYAGAIN", "CLUSTERDOWN", "NOQUORUM", "INDOUBT", "OOM", "CROSSSLOT", "ERR"];
     /// What a client hears of a transaction that has reached a limit, if it has. `time_max` was its budget.
     pub fn of_limit(stop: Stop, time_max: Micros) -> Option<Refusal> {
         match stop {
@@ -536,13 +537,14 @@ impl Refusal {
             Refusal::ClusterDown { .. } | Refusal::LossNotAccepted => "CLUSTERDOWN",
             Refusal::NoQuorum { .. } => "NOQUORUM",
             Refusal::KeyspaceFull => "OOM",
+            Refusal::CrossSlot => "CROSSSLOT",
             _ if self.is_in_doubt() => "INDOUBT",
             _ => "ERR",
         }
     }
     /// Whether it was not done, and the same request may succeed soon.
     pub fn may_pass(&self) -> bool {
-        !self.is_in_doubt() && !matches!(self.code(), "ERR" | "OOM")
+        !self.is_in_doubt() && !matches!(self.code(), "ERR" | "OOM" | "CROSSSLOT")
     }
     /// Whether the outcome is unknown. Every other refusal says that the request was not done.
     pub fn is_in_doubt(&self) -> bool {

@@ -18,6 +18,7 @@ pub fn refused(admin: &Admin, refusal: &Refusal) -> Response {
     let status = match refusal {
         Refusal::TryAgain(_)
         | Refusal::CameLate { .. }
+        | Refusal::Sharded(_)
         | Refusal::ClusterDown { .. }
         | Refusal::NoQuorum { .. } => StatusCode::SERVICE_UNAVAILABLE,
         _ if refusal.is_in_doubt() => StatusCode::GATEWAY_TIMEOUT,
