@@ -90,6 +90,10 @@ impl Report {
                 f,
                 "Each member has room for its share beside the single database: up to about {largest}."
             )?;
+            writeln!(
+                f,
+                "That holds if the keys spread evenly. A large key or hash tag goes whole to each of its owners."
+            )?;
         }
         Ok(())
     }
