@@ -33,7 +33,7 @@ const RUNS = {
   long: [
     ...[0n, 8n, 41n, 18446744073709551615n].map((seed) => ({ seed })),
     ...[2n, 3n, 5n, 7n].map((seed) => ({ seed, profile: "queues" })),
-    ...["many-pages", "late-trees", "collecting", "leaving", "strong", "filling", "clocks", "away", "old-folders", "lost-disks", "slow", "folders", "caches", "bug-scenes", "pipelines", "large", "stalls", "moves", "damage", "backups", "cluster"].map((profile) => ({ seed: 1n, profile })),
+    ...["many-pages", "late-trees", "collecting", "leaving", "strong", "filling", "clocks", "away", "old-folders", "lost-disks", "slow", "folders", "caches", "bug-scenes", "pipelines", "large", "stalls", "moves", "damage", "backups", "cluster", "sharding"].map((profile) => ({ seed: 1n, profile })),
   ],
 };
 
