@@ -124,6 +124,8 @@ pub struct Check {
     pub silent: Vec<String>,
     /// The disk of each member while it holds both the single keyspace and its share of the copy.
     pub disks: Vec<DiskForecast>,
+    /// The size of the keyspace if it is a cache, or 0.
+    pub bytes_max: u64,
 }
 
 /// What one member has counted, or all together.

@@ -148,7 +148,7 @@ struct Cluster {
     path: String,
     /// Its epoch never falls, whichever member answers.
     state: ShardingState,
-    /// The obstacle that was last reported.
+    /// The obstacle, or the members that are down, as last reported.
     told: String,
 }
 
@@ -280,6 +280,16 @@ impl Cluster {
             // A small database is done before anybody could read its progress.
             let is_new = began.elapsed() < LOOK_EVERY;
             let status = if is_new { None } else { self.status().ok() };
+            let members = status.iter().flat_map(|status| &status.nodes);
+            let down: Vec<&str> =
+                members.filter(|node| node.state == "down").map(|node| node.name.as_str()).collect();
+            let down = down.join(", ");
+            if !down.is_empty() && down != self.told {
+                complain(format!(
+                    "down: {down}. The copy waits while any partition lacks a majority of its owners"
+                ));
+                self.told = down;
+            }
             if let Some(progress) = status.and_then(|status| status.sharding?.progress) {
                 let text = format!("copying keyspace {}: {}", self.number, described(progress));
                 line.show(progress.done_bytes, progress.total_bytes, text);

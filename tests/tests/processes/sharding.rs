@@ -461,7 +461,7 @@ fn a_cache_loses_nothing_to_its_copy_and_evicts_afterwards() {
     let value = [b'v'; 1_000];
     // Two copies of these exceed the limit.
     assert_eq!(caches::write(&mut client, 0..1_200, &value, &[]), [""; 0]);
-    shard(&cluster[0], "1 --yes", 0);
+    assert_says(&shard(&cluster[0], "1 --yes", 0), &["It is a cache", "2.00 MiB"]);
     assert_eq!(caches::present(&mut client, 0..1_200), 1_200);
     assert_eq!(info(&mut client, "evicted_keys"), "0");
     assert_eq!(caches::write(&mut client, 1_200..4_000, &value, &[]), [""; 0]);

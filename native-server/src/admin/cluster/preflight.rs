@@ -43,7 +43,8 @@ pub async fn check(
         }
     }
     let disks = DiskForecast::of_sharding(&view.topology, &admin.shared.disks(), keyspace);
-    Json(Check { counts: sum(answers), silent, disks }).into_response()
+    let bytes_max = view.extension.settings.limits_of(keyspace).bytes_max;
+    Json(Check { counts: sum(answers), silent, disks, bytes_max }).into_response()
 }
 
 fn own(admin: &Admin, keyspace: KeyspaceId) -> Counts {
@@ -96,7 +97,8 @@ fn described(cause: Cause) -> (&'static str, &'static str, &'static str) {
         Cause::Split => (
             "split",
             "its keys are of several slots, so it would run in parts",
-            "if the program relies on all or nothing, give the keys one hash tag",
+            "if the program relies on all or nothing, give the keys one hash tag. That is a must for RENAME or COPY of \
+             a key above --step-max, which would be refused",
         ),
         Cause::AllKeys => (
             "all-keys",

@@ -22,7 +22,7 @@ impl Report {
 
     /// Says that the check has findings, if it has any.
     pub fn refusal(&self) -> Option<String> {
-        let Check { counts, silent, disks } = &self.check;
+        let Check { counts, silent, disks, .. } = &self.check;
         let commands = if self.is_about_commands() { counts.commands.len() } else { 0 };
         let count = commands + silent.len() + disks.iter().filter(|disk| disk.missing_bytes > 0).count();
         let findings = counted(count as u64, "finding");
@@ -108,6 +108,14 @@ impl fmt::Display for Report {
             writeln!(f, "{name} does not answer, so what it has seen is missing. Start it, or remove it.")?;
         }
         self.room(f)?;
+        if self.check.bytes_max > 0 {
+            writeln!(
+                f,
+                "It is a cache, and each shard will get a share of its {}. With few hash tags or large values it then \
+                 evicts keys, or refuses writes, before it is full: raise --max-bytes first.",
+                HumanBytes(self.check.bytes_max)
+            )?;
+        }
         writeln!(f, "In a sharded database a pipeline keeps its order only within a slot.")?;
         write!(
             f,
