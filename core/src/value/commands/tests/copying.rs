@@ -16,8 +16,8 @@ fn source() -> Partition {
         source.fill(kind, &format!("large{number}"), 0..300);
     }
     source.run("hset fields a 1 b 2");
-    source.run("hpexpireat fields 99999999999999 FIELDS 1 a");
-    source.run("pexpireat large2 99999999999999");
+    source.run("hpexpireat fields 4000000000000 FIELDS 1 a");
+    source.run("pexpireat large2 4000000000000");
     source
 }
 
