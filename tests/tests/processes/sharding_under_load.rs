@@ -41,7 +41,8 @@ const PIPELINE_INTERVAL: Duration = Duration::from_millis(80);
 const SHARD: [&str; 4] = ["keyspace", "shard", "0", "--yes"];
 /// An expiry that no run reaches, in milliseconds since 1970.
 const FAR_MS: u64 = 4_000_000_000_000;
-/// The lifetime of keys and fields that expire during a run. Nobody reads them, because the two servers remove them at different times.
+/// The TTL of keys and fields that expire during a run. The test never reads them, because Kvorum and Redis
+/// expire them at different times.
 const BRIEF_MS: u64 = 300;
 /// A pipeline of the filling is sent when it has so many bytes or commands.
 const FILL_BYTES: usize = 256 << 10;
@@ -141,7 +142,7 @@ impl Mirror {
     }
 }
 
-/// The keys of one client. Nobody else changes them, so each answer is determined.
+/// A client that writes only its own keys, so each of its answers is deterministic.
 struct Writer {
     number: u64,
     size: Size,

@@ -16,7 +16,7 @@ use kvorum_core::ring::{ClusterView, ShardingRequest, Transition, fence};
 use serde::Deserialize;
 use std::time::Duration;
 
-/// What is asked for.
+/// The query parameters of this route.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ShardingQuery {
