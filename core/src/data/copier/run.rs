@@ -172,10 +172,14 @@ impl Run {
     }
 
     pub fn on_page(&mut self, cx: &mut Context, read: PageRead, page: PageResult) {
+        let page_bytes = self.reader.page_bytes();
         if let Err(reason) =
             self.reader.on_page(cx, read, page).and_then(|portion| self.targets.route(portion))
         {
             self.fail(reason);
+        }
+        if self.reader.page_bytes() > page_bytes {
+            self.pace.on_page(cx.now().mono);
         }
     }
 
