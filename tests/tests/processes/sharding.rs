@@ -4,7 +4,7 @@ use kvorum_tests::cluster::{Cluster, REDIS_MODE};
 use kvorum_tests::cluster_port::{add_cluster_port, cluster_address, master, wait_masters};
 use kvorum_tests::command_line::{Following, done, restored, run};
 use kvorum_tests::conversation::{
-    ask, ask_until_done, client, converse, info, line_of, next, pipeline, play,
+    ask, ask_until_done, blocked, client, converse, info, line_of, next, pipeline, play,
 };
 use kvorum_tests::node::{Node, PATIENCE, complaint};
 use kvorum_tests::problems::{status, wait_no_problems, wait_problem};
@@ -13,6 +13,8 @@ use kvorum_tests::wait::{until, until_true};
 use kvorum_tests::{caches, dataset, http};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::time::Instant;
 
 const STRING_COUNT: usize = 300;
 /// Its slot is 69. That lies in partition 0 of 64, where a single database 0 has its keys.
@@ -301,14 +303,50 @@ fn a_copy_without_room_stops_and_has_two_exits() {
     wait_no_problems(node);
 }
 
-/// Each partition has one owner here, so an attempt cannot end while a member is down.
+// Tier: long
 #[test]
-fn the_command_respects_a_cancellation_and_outlives_the_copier() {
-    let mut cluster = Cluster::start(3, &[&REDIS_MODE[..], &["--n", "1", "--r", "1", "--w", "1"]].concat());
+fn the_copy_ends_beside_clients_that_write_as_fast_as_they_can() {
+    const WRITER_COUNT: u64 = 4;
+    let cluster = Cluster::start(3, &REDIS_MODE);
+    let (count, share) = (dataset::count_of(40), dataset::count_of(2));
+    dataset::write(&cluster[0], 0..count, 0);
+    let (has_ended, began) = (AtomicBool::new(false), Instant::now());
+    let write = |writer: u64| {
+        let (node, numbers) = (&cluster[writer as usize % 3], writer * share..(writer + 1) * share);
+        let mut round = 0;
+        while !has_ended.load(SeqCst) {
+            assert!(began.elapsed() < 3 * PATIENCE, "the copy starves: {}", status(node)["sharding"]);
+            round += 1;
+            dataset::write(node, numbers.clone(), round);
+        }
+        dataset::assert_written(node, numbers, round);
+    };
+    let output = std::thread::scope(|scope| {
+        for writer in 0..WRITER_COUNT {
+            scope.spawn(move || write(writer));
+        }
+        let output = run(&cluster[0], &["keyspace", "shard", "0", "--yes"]);
+        has_ended.store(true, SeqCst);
+        output
+    });
+    assert!(output.status.success(), "{}", complaint(&output));
+    assert_sharded(&cluster[1]);
+    dataset::assert_written(&cluster[1], WRITER_COUNT * share..count, 0);
+}
+
+/// A filled cluster in which each partition has one owner, so that an attempt cannot end while a member is down. Returns it
+/// with the index of the copier, and those of the other two nodes.
+fn with_sole_owners() -> (Cluster, [usize; 3]) {
+    let cluster = Cluster::start(3, &[&REDIS_MODE[..], &["--n", "1", "--r", "1", "--w", "1"]].concat());
     fill(&cluster[0]);
     let owner = status(&cluster[0])["sizes"]["0"]["nodes"][0].clone();
     let copier = cluster.nodes.iter().position(|node| owner == node.name).unwrap();
-    let (absent, witness) = ((copier + 1) % 3, (copier + 2) % 3);
+    (cluster, [0, 1, 2].map(|offset| (copier + offset) % 3))
+}
+
+#[test]
+fn the_command_respects_a_cancellation_and_outlives_the_copier() {
+    let (mut cluster, [copier, absent, witness]) = with_sole_owners();
     let begin = |node: &Node| {
         let command = Following::command(node, &["keyspace", "shard", "0", "--yes", "--accept-changes"]);
         until_true(PATIENCE, "the copier tells its progress", || {
@@ -345,6 +383,32 @@ fn the_command_respects_a_cancellation_and_outlives_the_copier() {
     cluster.wait_whole();
     assert_sharded(&cluster[absent]);
     assert_filled(&cluster[absent]);
+}
+
+#[test]
+fn the_command_gives_up_after_three_attempts() {
+    let (mut cluster, [copier, absent, witness]) = with_sole_owners();
+    cluster[absent].kill();
+    let mut command =
+        Following::command(&cluster[witness], &["keyspace", "shard", "0", "--yes", "--accept-changes"]);
+    let mut attempt = None;
+    for _ in 0..3 {
+        until_true(PATIENCE, "the copier knows of another attempt", || {
+            let state = get(&cluster[copier], "/sharding/0");
+            let since = state["unchanged_since"].as_u64();
+            let is_new = state["stage"] == "copying" && since > attempt;
+            attempt = if is_new { since } else { attempt };
+            is_new
+        });
+        cluster[copier].kill();
+        cluster.spawn(copier);
+        cluster[copier].wait_ready();
+    }
+    let (is_done, said) = command.wait();
+    assert!(!is_done, "{said}");
+    assert_says(&said, &["attempt 3 of 3", "has stopped: the node that was copying", "--cancel"]);
+    assert_eq!(stage(&cluster[witness]), "stopped");
+    assert_filled(&cluster[witness]);
 }
 
 #[test]
@@ -430,6 +494,38 @@ fn cluster_clients_are_served_once_database_0_is_sharded() {
         converse(&mut ordinary, &format!("{read} => 1000"));
     }
     assert_eq!(key_count, STRING_COUNT + 3 * 6);
+}
+
+#[test]
+fn clients_that_were_blocked_before_follow_the_rules_of_slots() {
+    let cluster = Cluster::start(2, &REDIS_MODE);
+    let lines = ["BLMOVE {q}a {q}b LEFT LEFT 0", "BLPOP c d 0", "BLMOVE e f LEFT LEFT 0"];
+    let [mut tagged, mut split, mut refused] =
+        std::array::from_fn(|at| blocked(&cluster[1], at + 1, lines[at]));
+    shard(&cluster[0], "1 --yes --accept-changes", 0);
+    let mut writer = client(&cluster[0], "1");
+    play(&mut writer, "RPUSH {q}a 1\n RPUSH d 2\n RPUSH e 3");
+
+    assert_eq!([next(&mut tagged), next(&mut split)], ["1", "[d 2]"]);
+    assert!(refused.receive().unwrap().error().starts_with("CROSSSLOT"));
+    converse(&mut writer, "LLEN {q}b => 1\n LLEN d => 0\n LLEN e => 1\n LLEN f => 0");
+}
+
+#[test]
+fn a_tracking_client_is_disconnected_at_the_switch_and_can_track_again() {
+    let cluster = Cluster::start(2, &REDIS_MODE);
+    let track = || {
+        let mut tracker = cluster[1].client();
+        play(&mut tracker, "HELLO 3\n CLIENT TRACKING on\n GET price");
+        tracker
+    };
+    let mut tracker = track();
+    shard(&cluster[0], "0 --yes", 0);
+    assert!(tracker.is_closed());
+
+    let mut tracker = track();
+    play(&mut cluster[0].client(), "SET price 2");
+    assert_eq!(next(&mut tracker), "[invalidate [price]]");
 }
 
 #[test]
