@@ -403,8 +403,8 @@ impl Db {
         let unplanned = self.unplanned_bytes() + self.given_bytes;
         self.active.with_rows(|rows| rows.lend(unplanned, EVICTED_BYTES));
     }
-    /// Memory that rows give up while large values are on their way: for their copies, and for memtables beyond the two
-    /// that are planned for.
+    /// Memory that rows give up: for memtables beyond the two that are planned for, and for the copies of large values that
+    /// are on their way.
     fn unplanned_bytes(&self) -> u64 {
         let (mut taken, mut largest) = (0, 0);
         for memtable in self.memtables() {
@@ -412,7 +412,7 @@ impl Db {
             largest = largest.max(memtable.largest());
         }
         let planned = 2 * u64::from(self.options.memtable_bytes);
-        if largest == 0 { 0 } else { taken.saturating_sub(planned) + largest * LARGE_COPIES }
+        taken.saturating_sub(planned) + largest * LARGE_COPIES
     }
     /// How much writers should be slowed down. Not at all for work that cannot be done: they have to hear why.
     #[inline]

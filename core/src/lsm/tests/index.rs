@@ -85,3 +85,35 @@ fn rows_give_up_memory_for_filters_and_indexes_that_do_not_fit() {
     let (reads, fewer_row_bytes) = costs(&mut rig);
     assert!(reads < 50 && fewer_row_bytes + 40_000 < row_bytes, "{reads}, {fewer_row_bytes} of {row_bytes}");
 }
+
+#[test]
+fn rows_give_up_memory_for_memtables_that_wait_for_their_flush() {
+    let options = Options { row_bytes: 300 << 10, memtable_bytes: 64 << 10, ..Options::default() };
+    let (mut rig, _) = Rig::open(MemoryDisk::new(), &options).expect("an empty disk opens");
+    let write = |rig: &mut Rig<MemoryDisk>, key: u32| {
+        let mut batch = Batch::new();
+        batch.put(&key.to_be_bytes(), &[7; 100], false);
+        rig.db.write(&batch).expect("it takes writes");
+        rig.write_log(false);
+    };
+    let row_bytes = |rig: &mut Rig<MemoryDisk>| {
+        rig.db.share_memory(&mut BlockCache::lending(1 << 20));
+        (0..5_000u32).for_each(|key| assert!(matches!(rig.get(&key.to_be_bytes()), Ok(Some(_)))));
+        rig.db.stats().row_bytes
+    };
+    for key in 0..5_000 {
+        write(&mut rig, key);
+        rig.work();
+    }
+    let before = row_bytes(&mut rig);
+
+    let mut keys = 5_000..;
+    while rig.db.stats().frozen < 3 {
+        write(&mut rig, keys.next().expect("the range has no end"));
+    }
+    let behind = row_bytes(&mut rig);
+    rig.work();
+    let after = row_bytes(&mut rig);
+
+    assert!(behind + 50_000 < before.min(after), "{before}, {behind} and {after} bytes of rows");
+}
