@@ -23,6 +23,8 @@ const ACT_EVERY: Micros = Micros::from_millis(40);
 const TAG_COUNT: usize = 3;
 /// A feed that has stalled before healing takes 6 seconds to break, and then begins again.
 const LIVE_AFTER: Micros = Micros::from_secs(8);
+/// The switch of a sharding ends each feed, and they have this long to begin again.
+const LIVE_AFTER_SWITCH: Micros = Micros::from_secs(1);
 /// How long after healing a partition with two copies may lack a majority. Copies in the smallest pages take 16 seconds.
 const MOVED_AFTER: Micros = Micros::from_secs(20);
 
@@ -34,6 +36,8 @@ pub(crate) struct Listeners {
     all: Vec<Listener>,
     /// When a partition was last seen with so many lost owners that the others are no majority.
     lacked_owners_at: Micros,
+    /// When the keyspace was first seen to have been sharded.
+    switched_at: Option<Micros>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -54,6 +58,7 @@ impl Listeners {
             writes: Writes::default(),
             all: alloc::vec![Listener::default(); usize::from(options.node_count())],
             lacked_owners_at: Micros(0),
+            switched_at: None,
         })
     }
 }
@@ -112,7 +117,11 @@ impl Workload for Listeners {
         if may_lack_owners && cx.cluster.best_view().is_some_and(|(_, view)| lacks_owners(view)) {
             self.lacked_owners_at = now;
         }
-        let is_due = healed_at.is_some_and(|at| at.max(self.lacked_owners_at) + LIVE_AFTER <= now);
+        if cx.cluster.best_view().is_some_and(|(_, view)| view.extension.was_single(KeyspaceId(0))) {
+            self.switched_at.get_or_insert(now);
+        }
+        let is_due = healed_at.is_some_and(|at| at.max(self.lacked_owners_at) + LIVE_AFTER <= now)
+            && self.switched_at.is_none_or(|at| at + LIVE_AFTER_SWITCH <= now);
         #[cfg(test)]
         crate::base::tests::Mark::FeedDueAfterLongMove
             .hit_if(is_due && healed_at.is_some_and(|at| at + LIVE_AFTER < self.lacked_owners_at));
