@@ -1,9 +1,9 @@
 //! How many slots of database 0 a node can serve, for `CLUSTER INFO`.
 
+use super::outage::has_quorum;
 use super::problems::is_silent;
-use crate::base::{KeyspaceId, MemberId, PartitionId, Sabotage};
-use crate::quorum::{Electorate, Plan, Purpose};
-use crate::ring::{ClusterView, Liveness, Mode, SLOT_COUNT, View};
+use crate::base::{KeyspaceId, MemberId, PartitionId};
+use crate::ring::{ClusterView, Keyspace, Liveness, SLOT_COUNT, View};
 
 /// See the module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +30,8 @@ impl Coverage {
         for partition in (0..partition_count).map(|id| view.extension.holder_of(keyspace, PartitionId(id))) {
             let has_owner = view.partition(partition).is_some_and(|state| state.owners.iter().any(is_live));
             has_owners &= has_owner;
-            if has_owner && has_quorum(view, &answering, partition) {
+            let is_served = |it: &Keyspace| has_quorum(view, &answering, partition, it.mode, it.r.min(it.w));
+            if has_owner && view.topology.keyspace(keyspace).is_some_and(is_served) {
                 served_count += SLOT_COUNT / partition_count;
             }
         }
@@ -38,24 +39,10 @@ impl Coverage {
     }
 }
 
-/// Whether the members that are usable in `answering` can serve reads or writes of database 0.
-fn has_quorum(view: &ClusterView, answering: &View, partition: PartitionId) -> bool {
-    let Some(keyspace) = view.topology.keyspace(KeyspaceId(0)) else { return false };
-    match keyspace.mode {
-        _ if view.extension.is_merging(partition) => false,
-        Mode::Strong if view.extension.is_at_risk(partition) => false,
-        Mode::Strong => Electorate::of_journals(view, partition)
-            .is_some_and(|owners| owners.is_decided(|owner| answering.is_usable(owner))),
-        Mode::Available => {
-            Plan::new(answering, partition, keyspace.r.min(keyspace.w), Purpose::Write, Sabotage::NONE)
-                .is_some_and(|plan| plan.tally.possible() >= plan.tally.needed())
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ring::Mode;
     use crate::ring::fixture;
     use alloc::sync::Arc;
 

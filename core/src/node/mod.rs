@@ -7,6 +7,7 @@ mod route;
 
 mod coverage;
 mod master;
+mod outage;
 mod picture;
 mod preflight;
 mod problems;
@@ -15,6 +16,7 @@ mod remedy;
 
 pub use coverage::Coverage;
 pub use master::{Candidate, choose_master, is_clock_off};
+pub use outage::Outage;
 pub use picture::{
     ClusterPicture, CopyPicture, HintPicture, KeyPicture, KeyspacePicture, NodePicture, NodeSummary, Places,
     RepairPicture, RequestCounts, SeenPicture, SiblingPicture, Suspicion, TreePicture, WalkStep, actor_name,

@@ -11,7 +11,7 @@ use super::observe::history::{self, History};
 use super::observe::hub::Hub;
 use super::observe::last_backup::{self, LastBackup};
 use super::observe::picture::{self, Pictures};
-use super::observe::{copies, events, metrics, relay, slow_log, status};
+use super::observe::{can_stop, copies, events, metrics, relay, slow_log, status};
 use super::state::Admin;
 use crate::api::entry::BULK_BYTES_MAX;
 use crate::reactor::why_unready;
@@ -37,6 +37,7 @@ pub fn router(admin: Admin, hub: Hub) -> Router {
         .route("/metrics", get(metrics::metrics).with_state(last_backup.clone()))
         .route("/history", get(history::history).with_state(history))
         .route("/slowlog", get(slow_log::slow_log))
+        .route("/can-stop", get(can_stop::can_stop))
         .route("/copies/{key}", get(copies::copies))
         .route("/copies/", get(copies::copies))
         .route("/departure", get(departure::plan::<DepartureQuery>).post(departure::begin::<DepartureQuery>))

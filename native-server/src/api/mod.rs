@@ -3,6 +3,7 @@
 //!
 //! `api` knows no sockets and no running node. Each part imports only those listed before it.
 
+pub(crate) mod can_stop;
 pub mod percent;
 pub mod reports;
 pub(crate) mod sharding;

@@ -22,6 +22,7 @@ mod lanes;
 mod loading;
 mod shard;
 
+mod can_stop;
 mod cert;
 mod clock;
 mod compact;

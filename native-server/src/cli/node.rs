@@ -1,10 +1,11 @@
 //! `kvorum node`: shows the members, and changes who they are. What follows is shown before anything happens; then the command
 //! stays until it is done (`follow`). It can be interrupted and repeated at any time.
 
+use super::can_stop::{self, CanStopOptions};
 use super::client::{Answer, Client};
 use super::confirmation::{AskOptions, ask_operator};
 use super::exit::{complain, say};
-use super::follow::{End, Halt, LOOK_EVERY, Witnesses};
+use super::follow::{End, Halt, LOOK_EVERY, OLDER, Witnesses};
 use super::options::AdminOptions;
 use super::status::columns;
 use crate::api::percent::percent_encode;
@@ -22,6 +23,8 @@ pub enum NodeCommand {
         #[command(flatten)]
         admin: AdminOptions,
     },
+    /// Say whether the cluster would go on serving without these nodes; exits with 1 if anything would stop
+    CanStop(CanStopOptions),
     /// Remove a running node: it hands over its data, then exits
     Drain(LeaveOptions),
     /// Remove a node that is permanently down; the others take over its partitions
@@ -121,6 +124,7 @@ struct Change<'a> {
 pub fn run(command: &NodeCommand) -> u8 {
     let (said, is_change) = match command {
         NodeCommand::List { admin } => (list(admin), false),
+        NodeCommand::CanStop(options) => return can_stop::run(options),
         NodeCommand::Drain(options) => (leave(options, "drain"), !options.ask.plan),
         NodeCommand::Remove { leave: options, accept_loss } => {
             let how = if *accept_loss { "remove&accept_loss=true" } else { "remove" };
@@ -177,7 +181,7 @@ fn plan(witnesses: &Witnesses, path: &str, is_change: bool) -> Result<Plan, Stri
 
 fn known(answer: Answer) -> Result<Answer, String> {
     if answer.status == 404 && answer.code().is_none() {
-        return Err("the node runs an older version of kvorum that does not support this command".into());
+        return Err(OLDER.into());
     }
     Ok(answer)
 }

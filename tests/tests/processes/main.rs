@@ -15,6 +15,7 @@ mod starts;
 mod stops;
 
 mod blocking;
+mod can_stop;
 mod collections;
 mod commands;
 mod journals;

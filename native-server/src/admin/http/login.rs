@@ -55,7 +55,7 @@ impl Need {
         let queried = || parameter(uri, "key").unwrap_or_default();
         match route {
             "console" => Need::Console,
-            "status" | "metrics" | "history" | "slowlog" => Need::Figures,
+            "status" | "metrics" | "history" | "slowlog" | "can-stop" => Need::Figures,
             "keys" | "hot" => Need::Names,
             "key" if method == Method::DELETE => Need::Key("del", KeyUse::WRITE, queried()),
             "key" => Need::Key("get", KeyUse::READ, queried()),

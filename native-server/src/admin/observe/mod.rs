@@ -5,6 +5,7 @@ mod problems;
 mod sizes;
 pub mod status;
 
+pub mod can_stop;
 pub mod history;
 pub mod last_backup;
 pub mod metrics;

@@ -47,7 +47,7 @@ pub struct Local {
     pub damaged: bool,
     /// Why it takes no writes, if it takes none.
     #[serde(default)]
-    refusing: Option<String>,
+    pub refusing: Option<String>,
     /// Its list of problems; older builds have none.
     #[serde(default)]
     problems: Vec<Reported>,
@@ -115,7 +115,8 @@ pub async fn local(admin: &Admin) -> Local {
     describe(admin, false).await
 }
 
-async fn describe(admin: &Admin, is_brief: bool) -> Local {
+/// The same. With `is_brief` it leaves out the roots.
+pub async fn describe(admin: &Admin, is_brief: bool) -> Local {
     let ((snapshots, refusals), name) = (admin.snapshots().await, &admin.shared.settings.name);
     let own = problems::own(&admin.shared, &snapshots, &refusals);
     let mut local = Local {

@@ -1,0 +1,85 @@
+//! `GET /can-stop`: says what the cluster would refuse if members were stopped. The core judges that
+//! (`kvorum_core::node::Outage`); this file finds out which members are missing already.
+
+use super::status::{self, Local};
+use crate::admin::http::query::Checked;
+use crate::admin::http::response::{bad, no_member, problem};
+use crate::admin::state::Admin;
+use crate::api::can_stop::{CanStop, Missing, Stop};
+use crate::reactor::why_unready;
+use axum::Json;
+use axum::extract::State;
+use axum::http::{Method, StatusCode};
+use axum::response::{IntoResponse, Response};
+use kvorum_core::base::MemberId;
+use kvorum_core::node::Outage;
+use kvorum_core::ring::{ClusterView, Liveness, Member};
+use std::collections::BTreeMap;
+
+/// Each `name` in the query is a member, and they stop together. Without any, it answers for each member alone.
+pub async fn can_stop(
+    State(admin): State<Admin>,
+    Checked(pairs): Checked<Vec<(String, String)>>,
+) -> Response {
+    if pairs.iter().any(|(parameter, _)| parameter != "name") {
+        return bad("the only parameter is `name`");
+    }
+    let Some(view) = admin.shared.view() else { return no_member() };
+    let members = &view.topology.members;
+    if let Some((_, name)) = pairs.iter().find(|(_, name)| view.topology.member_named(name).is_none()) {
+        let why = format!("no member is called {}: see `kvorum node list`", name.escape_debug());
+        return problem(StatusCode::NOT_FOUND, "ERR", why);
+    }
+    let missing = missing(&admin, &view).await;
+    let stop = |stopped: Vec<&Member>| {
+        let outage =
+            Outage::of(&view, |id| missing.contains_key(&id) || stopped.iter().any(|it| it.id == id));
+        Stop {
+            names: stopped.iter().map(|member| member.name.clone()).collect(),
+            can_stop: outage.is_harmless(),
+            refused_partitions: outage.partitions.iter().map(|partition| partition.0).collect(),
+            refusing_databases: outage.keyspaces.iter().map(|keyspace| keyspace.0).collect(),
+            voters_left: outage.voters_left,
+            has_majority: outage.has_majority(),
+        }
+    };
+    let is_named = |member: &&Member| pairs.iter().any(|(_, name)| *name == member.name);
+    let stops = match pairs.is_empty() {
+        true => members.iter().map(|member| stop(vec![member])).collect(),
+        false => vec![stop(members.iter().filter(is_named).collect())],
+    };
+    let described =
+        |member: &Member| Some(Missing { name: member.name.clone(), why: missing.get(&member.id)?.clone() });
+    Json(CanStop {
+        partition_count: view.topology.partition_count(),
+        voter_count: view.voters().len() as u8,
+        missing: members.iter().filter_map(described).collect(),
+        stops,
+    })
+    .into_response()
+}
+
+/// The members that cannot be asked, are not ready or take no writes, each with the reason. The members of the release before
+/// have both routes too.
+async fn missing(admin: &Admin, view: &ClusterView) -> BTreeMap<MemberId, String> {
+    let ask = |path| admin.call_members(view, Method::GET, path);
+    let (own, readiness, statuses) =
+        tokio::join!(status::describe(admin, true), ask("/readyz"), ask("/status?local=1&brief=1"));
+    let refusal = |local: Local| Some(format!("it takes no writes: {}", local.refusing?));
+    let own =
+        why_unready(&admin.shared).map(|why| format!("it is not ready: {why}")).or_else(|| refusal(own));
+    let down = view.topology.members.iter().filter_map(|member| match view.liveness_of(member.id) {
+        Liveness::Down => Some((member.id, "it is down".into())),
+        Liveness::Suspect => Some((member.id, "a member does not hear it".into())),
+        Liveness::Up => None,
+    });
+    let unready = readiness.into_iter().filter_map(|(id, answer)| Some((id, answer.err()?)));
+    let refusing = statuses.into_iter().filter_map(|(id, answer)| {
+        let local = answer.and_then(|body| serde_json::from_slice(&body).map_err(|error| error.to_string()));
+        Some((id, local.map_or_else(Some, refusal)?))
+    });
+    let unusable = view.topology.members.iter().filter(|member| !view.is_usable(member.id));
+    let unusable = unusable.map(|member| (member.id, "the asked node cannot count on it".into()));
+    // A later reason replaces an earlier one.
+    unusable.chain(refusing).chain(unready).chain(down).chain(own.map(|why| (view.me, why))).collect()
+}
