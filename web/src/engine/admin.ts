@@ -68,6 +68,13 @@ export interface SlowLog {
   silent: string[];
 }
 
+export interface CanStop {
+  partition_count: number;
+  missing: { name: string; why: string }[];
+  /** One for each member. */
+  stops: { names: string[]; can_stop: boolean; refused_partitions: number[]; has_majority: boolean }[];
+}
+
 export interface HotKeys {
   keys: { key: Word; is_prefix: boolean; per_second: number }[];
   silent: string[];
@@ -142,6 +149,11 @@ const history = object<History>({
 const slowLog = object<SlowLog>({
   commands: list(object<Item<SlowLog["commands"]>>({ node: text, age_ms: amount, took_us: amount, words: list(word), client: orNull(text) })),
   silent: names,
+});
+const canStop = object<CanStop>({
+  partition_count: amount,
+  missing: list(object<Item<CanStop["missing"]>>({ name: text, why: text })),
+  stops: list(object<Item<CanStop["stops"]>>({ names, can_stop: flag, refused_partitions: list(amount), has_majority: flag })),
 });
 const hotKeys = object<HotKeys>({ keys: list(object<Item<HotKeys["keys"]>>({ key: word, is_prefix: flag, per_second: amount })), silent: names });
 const keyRow = object<KeyRow>({ key: word, type: text, length: count, expires_at_ms: count });
@@ -218,6 +230,7 @@ export const admin = {
   status: (): Promise<Answer<ClusterStatus>> => askStatus("status?brief=1", clusterStatus),
   history: (): Promise<Answer<History>> => askStatus("history", history),
   slowLog: (): Promise<Answer<SlowLog>> => askStatus("slowlog", slowLog),
+  canStop: (): Promise<Answer<CanStop>> => askStatus("can-stop", canStop),
   hotKeys: (database: number): Promise<Answer<HotKeys>> => askStatus(`keyspace/${String(database)}/hot`, hotKeys),
   keys: (database: number, by: "prefix" | "pattern", query: string, type: string, cursor: string): Promise<Answer<KeyPage>> =>
     ask(`keyspace/${String(database)}/keys?${by}=${percentEncoded(query)}&type=${type}&details=1&cursor=${cursor}`, keyPage),

@@ -68,7 +68,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     const { page, close } = await visit("/", { isNew: true });
     await isHealthy(page);
     assert.equal(await page.locator("[data-member]").count(), 3);
-    await page.locator("[data-member=n3]", { hasText: /n3\s*up\s*–\s*\d+\.\d+\.\d+\s*1\s*[\d.]+ \w*B\s*[\d.]+ MiB\s*[\d.]+ MiB\s*[\d.]+ %\s*\d+/ }).waitFor();
+    await page.locator("[data-member=n3]", { hasText: /n3\s*up\s*yes\s*–\s*\d+\.\d+\.\d+\s*1\s*[\d.]+ \w*B\s*[\d.]+ MiB\s*[\d.]+ MiB\s*[\d.]+ %\s*\d+/ }).waitFor();
     await page.locator('[data-database="0"]', { hasText: /^\s*0\s*1\s*–/ }).waitFor();
     await page.locator("[data-chart=time]", { hasText: /peak: [≤>] [\d.]+ m?s/ }).waitFor();
     await page.locator("[data-chart=requests]", { hasText: /peak: [1-9]/ }).waitFor();
@@ -186,7 +186,9 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await Promise.all(nodes.slice(1).map((node) => node.stop()));
     await appears(page, "no-quorum");
     await page.locator("[data-health=notServing]").waitFor();
-    await page.locator("[data-member=n2]", { hasText: /n2\s*(down|suspect, no answer)(\s*–){8}/ }).waitFor();
+    await page.locator("[data-member=n2]", { hasText: /n2\s*(down|suspect, no answer)(\s*–){9}/ }).waitFor();
+    await page.locator("[data-member=n1] [data-can-stop]", { hasText: /^no: (\d+) of \1 partitions would be refused; the voters would lose/ }).waitFor();
+    await page.locator("[data-missing]", { hasText: /already: n2.+n3\./ }).waitFor();
     await nodes[0].stop();
     await page.locator("[data-failure=silent]").waitFor();
     await page.getByRole("link", { name: "n2" }).waitFor();

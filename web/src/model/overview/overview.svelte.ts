@@ -1,17 +1,19 @@
 /** The state of the Overview: the latest answers of the serving node. One that fails replaces the one before, so nothing stale is shown. */
-import { type Answer, type ClusterStatus, type History, type Member, type SlowLog, admin } from "../../engine/admin.ts";
+import { type Answer, type CanStop, type ClusterStatus, type History, type Member, type SlowLog, admin } from "../../engine/admin.ts";
 import { type Health, healthOf } from "../health.ts";
 import { poll } from "./poll.ts";
 
-export type { Answer, ClusterStatus, Failure, History, Member, SlowLog, Word } from "../../engine/admin.ts";
+export type { Answer, CanStop, ClusterStatus, Failure, History, Member, SlowLog, Word } from "../../engine/admin.ts";
 
 const STATUS_EVERY_MS = 1_000;
+const CAN_STOP_EVERY_MS = 2_000;
 const FIGURES_EVERY_MS = 5_000;
 
 export class Overview {
   status = $state.raw<Answer<ClusterStatus> | null>(null);
   history = $state.raw<Answer<History> | null>(null);
   slowLog = $state.raw<Answer<SlowLog> | null>(null);
+  canStop = $state.raw<Answer<CanStop> | null>(null);
   /** The other members when the node last answered: they have the same page. */
   others = $state.raw<readonly Member[]>([]);
 
@@ -34,15 +36,16 @@ export class Overview {
     });
   }
 
-  /** Follows the rates and the slow log. Returns what ends that. */
+  /** Follows the rates, the slow log, and which members may be stopped. Returns what ends that. */
   watchFigures(): () => void {
     const ends = [
       poll(admin.history, FIGURES_EVERY_MS, (answer) => (this.history = answer)),
       poll(admin.slowLog, FIGURES_EVERY_MS, (answer) => (this.slowLog = answer)),
+      poll(admin.canStop, CAN_STOP_EVERY_MS, (answer) => (this.canStop = answer)),
     ];
     return () => {
       for (const end of ends) end();
-      [this.history, this.slowLog] = [null, null];
+      [this.history, this.slowLog, this.canStop] = [null, null, null];
     };
   }
 }

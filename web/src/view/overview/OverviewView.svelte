@@ -52,7 +52,7 @@
     {#if cluster.problems.length === 0}<p class="m">{t("overview.noProblems")}</p>{/if}
   </section>
   <Moves {cluster} />
-  <Members members={cluster.nodes} />
+  <Members members={cluster.nodes} canStop={overview.canStop?.ok === true ? overview.canStop.value : null} />
   <Databases sizes={cluster.sizes ?? []} />
   <Load history={overview.history} />
   <SlowCommands log={overview.slowLog} />
