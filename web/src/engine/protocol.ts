@@ -51,7 +51,7 @@ export interface Trouble {
     | "aboveN"
     /** R or W was above a new N and is N now. */
     | "lowered"
-    /** Another N or rule for concurrent writes makes another cluster; what was put is put into it again. */
+    /** Another N, placement or rule for concurrent writes makes another cluster; what was put is put into it again. */
     | "putAgain";
   /** Numbers are written as the user's language does. */
   holes: Readonly<Record<string, string | number>>;

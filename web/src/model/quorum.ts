@@ -1,6 +1,6 @@
 /** N, R and W: what is asked for against what can be. Whatever is refused or lowered is said, never done in silence. */
 import type { ClusterPicture } from "kvorum";
-import type { Reason, Rule, Trouble } from "./scene.ts";
+import type { Placement, Reason, Rule, Trouble } from "./scene.ts";
 
 type Keyspace = ClusterPicture["keyspace"];
 
@@ -10,6 +10,7 @@ export interface KeyspaceWish {
   r?: number;
   w?: number;
   resolve?: Rule;
+  placement?: Placement;
 }
 
 export type Wished = { ok: true; keyspace: Keyspace; lowered: Trouble | null } | { ok: false; trouble: Trouble };

@@ -23,6 +23,9 @@ export type Mode = "simulated" | "live";
 /** What becomes of concurrent writes. The owners of a strong key let none happen: they decide one value after another. */
 export type Rule = Resolve | "strong";
 
+/** How owners are chosen: by a walk clockwise from the key, or by a table that deals the partitions out. */
+export type Placement = "ring" | "table";
+
 /** One message under way, or one that was lost a moment ago. */
 export interface Flight {
   id: number;
@@ -265,7 +268,7 @@ export interface Actions {
   addNode(): void;
   /** Puts many keys, so that there are tables to look at. */
   fill(): void;
-  setKeyspace(part: { n?: number; r?: number; w?: number; resolve?: Rule }): boolean;
+  setKeyspace(part: { n?: number; r?: number; w?: number; resolve?: Rule; placement?: Placement }): boolean;
   /** A put whose context covers all siblings of the selected key; `false` if it was refused. */
   merge(value: string): boolean;
   play(): void;

@@ -18,8 +18,13 @@ import type { Session, Tell } from "./session.ts";
 import { Shown } from "./shown.svelte.ts";
 import { WorldModel } from "./world.ts";
 
-/** A page that is told nothing: a calm cluster, small enough to see everything and big enough for a fallback. */
-export const DEFAULT_WORLD: WorldOptions = { seed: "7", nodes: 5, n: 3, r: 2, w: 2, resolve: "siblings", single: true };
+/** The ring as the essay teaches it: each node has one place. */
+const CLOCKWISE = { placement: "ring", tokens: 1 } as const;
+/**
+ * A page that is told nothing: a calm cluster, small enough to see everything and big enough for a fallback. A link never takes
+ * options from here, so one that names no placement has the table.
+ */
+export const DEFAULT_WORLD: WorldOptions = { seed: "7", nodes: 5, n: 3, r: 2, w: 2, resolve: "siblings", single: true, ...CLOCKWISE };
 /** By then nodes have met and the first put can be taken, so a new world begins there. */
 export const FORMED_US = 1_500_000;
 
@@ -465,8 +470,8 @@ export class Simulated implements Session {
     const found = await this.reproduction();
     const node = found?.options.nodes ?? NODE_COUNT_MAX;
     if (found === null || node >= NODE_COUNT_MAX) return;
-    const { seed, n, r, w, resolve, mode = "available", partitions, memtableBytes } = found.options;
-    const world = { seed, nodes: node + 1, n, r, w, resolve, mode, partitions, memtableBytes };
+    const { seed, n, r, w, resolve, mode = "available", partitions, memtableBytes, placement, tokens = 1 } = found.options;
+    const world = { seed, nodes: node + 1, n, r, w, resolve, mode, partitions, memtableBytes, ...(placement && { placement, tokens }) };
     const { selectedKey: key, selectedDatabase: database, nowUs } = this.shown;
     const link: Link = { world, script: found.script, events: null, digest: null, key, database, node, quorum: this.#quorum, language: null, view: null };
     if (await this.begin(world, link, { goal: { until: nowUs }, isPlaying: true })) this.fault({ kind: "restart", node });
@@ -492,7 +497,7 @@ export class Simulated implements Session {
     this.fault({ kind: "loss", node, permille: within(Math.round(permille), 0, 1_000) });
   }
 
-  /** R and W are every request's own; N and `resolve` are of the data, so another of them is another world, which is told. */
+  /** R and W are every request's own; N, `resolve` and the placement are of the data, so another of them is another world, which is told. */
   setKeyspace(wish: KeyspaceWish): "refused" | "same" | "another" {
     const now = this.shown.picture?.keyspace;
     if (now === undefined) return "refused";
@@ -503,10 +508,11 @@ export class Simulated implements Session {
       return "refused";
     }
     const { r, w } = found.keyspace;
-    if (found.keyspace.n !== now.n || ruleOf(found.keyspace) !== ruleOf(now)) {
-      const { seed, partitions = 64, memtableBytes = 65_536, placement, tokens = 1 } = this.#world.options ?? DEFAULT_WORLD;
+    const { seed, partitions = 64, memtableBytes = 65_536, placement: placed = "table", tokens = CLOCKWISE.tokens } = this.#world.options ?? DEFAULT_WORLD;
+    const { placement = placed } = wish;
+    if (found.keyspace.n !== now.n || ruleOf(found.keyspace) !== ruleOf(now) || placement !== placed) {
       // Database 1 is single, so that the console's commands may name any keys. A strong database 0 stays on the whole ring.
-      const rest = { partitions, memtableBytes, single: found.keyspace.mode !== "strong", ...(placement === undefined ? {} : { placement, tokens }) };
+      const rest = { partitions, memtableBytes, single: found.keyspace.mode !== "strong", ...(placement === "ring" && { placement, tokens }) };
       const puts = lastPuts(this.shown.requests);
       this.open({ seed, nodes, ...rest, ...found.keyspace }, null, {}, (isThere) => {
         if (isThere && puts.length > 0) void this.#putAgain(puts);

@@ -6,6 +6,7 @@
   import { isAllDown } from "../remember.ts";
   import Icon from "../parts/Icon.svelte";
   import PartMissing from "../parts/PartMissing.svelte";
+  import Placement from "./Placement.svelte";
   import Tally from "./Tally.svelte";
   import WalkList from "./WalkList.svelte";
 
@@ -61,6 +62,7 @@
     <p class="m lead story">{t("key.story")}</p>
     <button type="button" class="ul" onclick={() => actions.openRecorded()}>{t("error.recorded")}</button>{/if}
 {/if}
+{#if scene.mode === "simulated"}<Placement />{/if}
 
 <style>
   .roomy {

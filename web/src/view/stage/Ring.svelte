@@ -20,12 +20,14 @@
   import WalkArcs from "./WalkArcs.svelte";
   import { stopWords } from "./words.ts";
 
-  let { layout, points, numerals = [], dial = "table", figure = null, children }: {
+  let { layout, points, numerals = [], dial = "table", isClockwise = false, figure = null, children }: {
     layout: StageLayout;
     /** Of the nodes. */
     points: readonly Point[];
     numerals?: readonly (Spot & { readonly text: string })[];
     dial?: DialKind;
+    /** The nodes stand at their places on the ring, so the key's way to its owners can be drawn inside the dial. */
+    isClockwise?: boolean;
     figure?: FigureDetail | null;
     /** Lies above the links, and below the messages and nodes. */
     children: Snippet;
@@ -79,7 +81,7 @@
     {#if walk && key && figure === null}<Walk {layout} {walk} {key} />{/if}
   {/if}
   {#if hasNodes}<Links {layout} {points} {figure} part="mesh" />{/if}
-  {#if dial === "circle"}<Circle {layout} from={key === null ? null : slotAngle(key)} stops={walk?.stops ?? []} />{/if}
+  {#if dial === "circle" || isClockwise}<Circle {layout} from={key === null ? null : slotAngle(key)} stops={walk?.stops ?? []} />{/if}
   <Links {layout} {points} {figure} part="marks" />
 </svg>
 {@render children()}

@@ -52,8 +52,9 @@
       : [],
   );
   const corners = $derived(!hasCorners ? null : scene.mode === "live" ? liveCorners(landed, tracks) : simulatedCorners(hasMatrix, names));
+  const angles = $derived(hasDial ? tokenAngles(scene.picture) : null);
   const layout = $derived(
-    stageLayout({ width, height, nodeCount, partitionCount: hasDial ? partitions : 0, compact: isCompact, corners, replicas: scene.picture?.keyspace.n ?? 3, angles: hasDial ? tokenAngles(scene.picture) : null }),
+    stageLayout({ width, height, nodeCount, partitionCount: hasDial ? partitions : 0, compact: isCompact, corners, replicas: scene.picture?.keyspace.n ?? 3, angles }),
   );
   const points = $derived(nodePoints(layout));
   const numerals = $derived(isCompact || isBare || !hasDial ? [] : numeralSpots(layout, isTracked).map((spot, quarter) => ({ ...spot, text: number((quarter * SLOT_COUNT) / 4) })));
@@ -121,7 +122,7 @@
 
 <div class={["stage", { compact: isCompact }]} role="group" aria-label={t("stage.label")} bind:clientWidth={width} bind:clientHeight={height} data-stage>
   {#if width > 0 && height > 0}
-    <Ring bind:this={ring} {layout} {points} {numerals} dial={hasDial ? "table" : "none"}>
+    <Ring bind:this={ring} {layout} {points} {numerals} dial={hasDial ? "table" : "none"} isClockwise={angles !== null}>
       <!-- Pointing at the stage is a second way to what the buttons and keys do. -->
       <div class="layer" role="presentation" onpointerdown={onDown} onpointermove={onMove} onpointerup={onUp} onpointercancel={() => (drag = null)}>
         {#if drag}<svg {width} {height} aria-hidden="true"><line x1={drag.from.x} y1={drag.from.y} x2={drag.to.x} y2={drag.to.y} stroke="var(--down)" stroke-width="1.4" stroke-dasharray="5 4" /></svg>{/if}
