@@ -13,6 +13,21 @@ async function assertTidy(page) {
   assert.deepEqual([...(await crowded(page)), ...(await violations(page))], []);
 }
 
+/** Opens a lesson on a phone, and skips to a phase of one of its steps. */
+async function lessonAt(name, step, phase, options = {}) {
+  const tab = await open(stand.browser, `${stand.site.page}#lesson=${name}`, { ...PHONE, ...options });
+  await skipTo(tab.page, step, phase);
+  return tab;
+}
+
+function skipTo(page, step, phase) {
+  const isThere = (wanted) => {
+    const lesson = document.querySelector("[data-lesson]");
+    return lesson?.matches(wanted) || lesson?.querySelector(".primary").click();
+  };
+  return page.waitForFunction(isThere, `[data-step="${step}"][data-phase=${phase}]`, { polling: 20 });
+}
+
 describe("the playground", { timeout: HANG_MS }, () => {
   /** In how many partitions a walk clockwise along the dial meets the owners. */
   async function walksThatFit(page) {
@@ -34,6 +49,23 @@ describe("the playground", { timeout: HANG_MS }, () => {
     await page.keyboard.press("ArrowUp");
     await page.locator("[data-placement=ring]").waitFor();
     assert.equal(await walksThatFit(page), 64);
+    await close();
+  });
+});
+
+describe("the questions on CAP", { timeout: HANG_MS }, () => {
+  it("are asked over a picture of the cut, also after going back to them", async () => {
+    const { page, close } = await lessonAt("cap", 0, "asked");
+    for (const step of [0, 1]) {
+      await skipTo(page, step, "asked");
+      await says(page, "[data-cut]", "network cut");
+      await assertTidy(page);
+      await skipTo(page, step, "answered");
+      await page.locator("[data-act=again]").click();
+      await says(page, "[data-phase=asked] [data-cut]", "network cut");
+    }
+    await skipTo(page, 2, "answered");
+    assert.equal(await page.locator("[data-cut]").count(), 0);
     await close();
   });
 });

@@ -249,6 +249,11 @@ export class Lessons {
       const link = linkTo(options, script ?? null, start);
       const goal = start === undefined ? { until: FORMED_US } : { events: start.events };
       if (!(await this.#world.begin(link.world, link, { goal, isPlaying: false })) || turn !== this.#turn) return false;
+      if (start === undefined && step.prelude !== undefined) {
+        const performed = this.#world.perform(KEY, step.prelude);
+        this.#world.hurry();
+        if (!(await performed) || turn !== this.#turn) return false;
+      }
     }
     this.#world.select(step.key ?? KEY, step.node ?? null);
     const found = await this.#world.reproduction();

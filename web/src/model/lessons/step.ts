@@ -51,6 +51,8 @@ export interface Step {
   parts: readonly Part[];
   /** Another cluster; without it the step goes on where the one before ended. */
   world?: { options: WorldOptions; script?: string };
+  /** Played on that cluster before the question is asked, so that the picture shows what the question speaks of. */
+  prelude?: readonly Move[];
   /** Whose inside is looked at. */
   node?: number;
   /** Whose way through that node is shown; without it, that of the key that all lessons are about. */

@@ -42,14 +42,18 @@ function servedOf({ requests: [small, large] }: Seen): number | null {
   return isSmall && isLarge ? 0 : isLarge ? 1 : isSmall ? 2 : 3;
 }
 
+/** By its end each side knows that the other is away. */
+const CUT_IN_TWO = [put(0, A, "milk"), cut(200, SMALL, LARGE), wait(4_000)];
+
 export const cap: Lesson = [
   {
     parts: show("nodes", "requests"),
     world: { options: FIVE },
     says: 0,
-    moves: [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread", 2), put(100, C, "milk, cheese", 2), wait(300)],
+    prelude: CUT_IN_TWO,
+    moves: [put(0, A, "milk, bread", 2), put(100, C, "milk, cheese", 2), wait(300)],
     look: (seen) => {
-      const truth = servedOf({ ...seen, requests: seen.requests.slice(1) });
+      const truth = servedOf(seen);
       const carts = seen.key?.siblings.length ?? 0;
       return truth === null || carts < 2 ? null : { truth, facts: { carts } };
     },
@@ -58,10 +62,11 @@ export const cap: Lesson = [
     parts: show("nodes", "requests"),
     world: { options: STRONG },
     says: 2,
-    moves: [setup(put(0, A, "milk")), cut(200, SMALL, LARGE), put(4_000, A, "milk, bread"), put(100, C, "milk, cheese"), get(100, C), get(100, B), wait(300)],
+    prelude: CUT_IN_TWO,
+    moves: [put(0, A, "milk, bread"), put(100, C, "milk, cheese"), get(100, C), get(100, B), wait(300)],
     look: (seen) => {
-      const [, small, large, refused, read] = seen.requests;
-      const truth = servedOf({ ...seen, requests: seen.requests.slice(1) });
+      const [small, large, refused, read] = seen.requests;
+      const truth = servedOf(seen);
       const owners = seen.after.owners[seen.key?.partition ?? 0] ?? [];
       const majority = owners.filter((owner) => SMALL.includes(owner));
       const value = valueOf(read);

@@ -7,6 +7,7 @@
   import type { DialKind, FigureDetail } from "../stage/figure.ts";
   import NodeButtons from "../stage/NodeButtons.svelte";
   import Ring from "../stage/Ring.svelte";
+  import CutName from "./CutName.svelte";
   import LinkButtons from "./LinkButtons.svelte";
   import type { Note } from "./note.ts";
   import Notes from "./Notes.svelte";
@@ -48,6 +49,7 @@
     <NodeButtons {layout} {points} {current} labelOf={(node) => killOrStart(scene, node).label} onPress={(node) => onPoke(killOrStart(scene, node))} onMove={(node) => (current = node)} {onKey} />
   </div>
   <Ring {layout} {points} {dial} {figure}>
+    <CutName {layout} em={room.em} />
     {#if isFew}<LinkButtons {points} reach={Math.min(24, layout.nodeRing / 4)} {onPoke} />{/if}
   </Ring>
   {#if isFew}<Notes {layout} em={room.em} {notes} key={figure.hasKey ? scene.keyPicture : null} />{/if}
