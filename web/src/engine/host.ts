@@ -54,6 +54,7 @@ export interface Shell {
 interface Answer {
   acks: number;
   siblings?: ReadResult["siblings"];
+  context?: ReadResult["context"];
 }
 
 interface Run {
@@ -68,6 +69,8 @@ export class Host {
   #cluster: Cluster | null = null;
   /** Counts worlds: what was begun for an earlier one is dropped. */
   #life = 0;
+  /** For a put that carries its context. */
+  #lastRead: { life: number; key: string; context: string | null } | null = null;
   #isPlaying = false;
   #speed = 1;
   #batches: Uint32Array[] = [];
@@ -500,12 +503,14 @@ export class Host {
     );
     const client = cluster.client(through);
     const quorum = w === null ? {} : { w };
+    const read = this.#lastRead;
+    const seen = command.hasContext === true && read?.life === life && read.key === key ? { context: read.context } : {};
     const answer = (): Promise<Answer> => {
       switch (verb) {
         case "get":
           return client.get(key, { ...(r === null ? {} : { r }), run: false });
         case "put":
-          return client.put(key, value, { ...quorum, run: false });
+          return client.put(key, value, { ...quorum, ...seen, run: false });
         case "del":
           return client.del(key, { ...quorum, run: false });
       }
@@ -556,8 +561,9 @@ export class Host {
     let post: Post;
     this.#asks.add(ask);
     try {
-      const { siblings } = await answer;
+      const { siblings, context } = await answer;
       if (life !== this.#life) return;
+      if (context !== undefined) this.#lastRead = { life, key, context };
       const received = siblings === undefined ? null : receivedOf(cluster, key, { siblings });
       post = { kind: "answered", ask, outcome: "done", why: null, siblings: siblings?.length ?? 0, received, atUs: cluster.now };
     } catch (error) {

@@ -147,6 +147,8 @@ export interface Ask {
   through: number;
   r: number | null;
   w: number | null;
+  /** A put that carries the context of the last read, if that was of this key: it replaces the siblings that were read. */
+  hasContext?: boolean;
 }
 
 /** One Redis command. The first with a new `connection` opens it, to the node `through`. */

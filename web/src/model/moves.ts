@@ -7,7 +7,7 @@ export interface Move {
   /** See `Note`. */
   showMs?: number;
   /** Of the key that all is about, if it names none. */
-  ask?: Pick<Ask, "verb" | "value" | "through" | "r" | "w"> & { key?: string };
+  ask?: Pick<Ask, "verb" | "value" | "through" | "r" | "w" | "hasContext"> & { key?: string };
   /** A Redis command. All moves through one node share a connection. */
   call?: { through: number; words: readonly string[] };
   fault?: Fault;

@@ -160,6 +160,8 @@ export interface LessonRun {
   /** The cluster at the question, and at each moment at which the step has looked since. */
   before: ClusterPicture;
   trail: readonly ClusterPicture[];
+  /** The key at the question. */
+  keyBefore: KeyPicture | null;
   captions: readonly Caption[];
   /** Numbers of the requests that the step is about, including those still to come. */
   requests: readonly number[];

@@ -29,7 +29,7 @@ const LAST_PICTURES = {
   hint: [/d hint for b “milk”/, /b owner “milk” c owner “milk”$/],
   repair: [/d hint for b “bread”/, /b owner “milk”.*d disk lost.*first difference/, /b owner “bread”.*roots are equal/],
   cap: [/a owner “milk, bread”.*c owner “milk, cheese”.*stored.*stored/, /b owner “milk, bread”.*c owner “milk” .*stored.*refused.*refused/, /get via c “milk, bread”$/],
-  conflict: [/“milk, bread” vector \[a: 2, c: 0\] “milk, cheese” vector \[a: 1, c: 1\]/, /“milk, bread” stored, then dropped “milk, cheese”/],
+  conflict: [/“milk, bread” vector \[a: 2, c: 0\] “milk, cheese” vector \[a: 1, c: 1\]/, /Siblings.*\[a: 2, c: 0\].*\[a: 1, c: 1\] “milk, bread, cheese” vector \[a: 3, c: 1\] Merged/, /“milk, bread” stored, then dropped “milk, cheese”/],
   strong: [/a proposer “bread” b owner declared down.*c owner “bread”.*stored$/, /a owner declared down b owner “bread”.*c owner “bread”.*via b “bread”$/, /a owner declared down b owner “bread”.*c owner declared down.*refused$/],
   queue: [/proposer.*e owner declared down.*Waiting job3 Working job2 Done job1 LRANGE/, /d declared down.*Waiting empty Working empty Done job1 job2 job3/],
   power: [/Memtable.*cart:42 was flushed.*Commit log.*no longer needed.*SSTable.*\d+ entries holds cart:42/, /“bread” replayed from the log.*SSTable.*\d+ entries.*“bread”$/],

@@ -70,6 +70,8 @@ export const frame = {
   ms: "{ms} ms",
   notAwaited: "{ms} ms, not needed",
   vector: "vector {vector}",
+  siblings: "Siblings: each vector is ahead in one place",
+  merged: "Merged by a client. Its vector covers both, so it replaces them.",
   latest: "latest timestamp",
   dropped: "stored, then dropped",
   jobsWaiting: "Waiting",
@@ -330,7 +332,13 @@ export const words: LessonWords = {
           close: "The reader received {count} versions, “{first}” and “{second}”. Each vector is ahead in one place, so neither write saw the other. The store keeps both, as siblings, until a client merges them.",
         },
         {
-          say: "The same under the rule “last write wins”: only the value with the latest timestamp is kept.",
+          say: "Only a client knows how to merge two carts. It reads both siblings, and writes one cart with all their items. The write carries the vectors that the client has read.",
+          ask: "How many versions does the next reader get?",
+          choices: ["One", "Two", "Three"],
+          close: "Only “{value}”. Its vector is behind neither sibling in any place, so it has seen both and replaces them. No item was lost.",
+        },
+        {
+          say: "The same cut under the rule “last write wins”: only the value with the latest timestamp is kept.",
           ask: "What is in the cart?",
           choices: ["Bread", "Cheese", "Both, side by side"],
           close: "Only “{first}”. The bread was acknowledged, and it is gone. That is the price of this rule.",

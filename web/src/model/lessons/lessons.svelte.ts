@@ -98,12 +98,12 @@ export class Lessons {
     const turn = ++this.#turn;
     // Whoever let time pass has left the moment of the question.
     if (this.#world.shown.events !== this.#starts[this.#step]?.events && !(await this.#goTo(this.#step, turn))) return;
-    const { picture: before, requests, nowUs: sinceUs } = this.#world.shown;
+    const { picture: before, keyPicture: keyBefore, requests, nowUs: sinceUs } = this.#world.shown;
     if (before === null) return;
     const lastBefore = requests.at(-1)?.number ?? 0;
     const numbers = step.moves.filter(({ ask }) => ask !== undefined).flatMap(({ isSetup }, index) => (isSetup === true ? [] : [lastBefore + 1 + index]));
     const { setup, rest } = splitSetup(step.isQuick === true ? step.moves : paced(step.moves));
-    const begun = { before, trail: [], captions: captionsOf(step.moves, sinceUs), requests: numbers, isInSetup: false };
+    const begun = { before, keyBefore, trail: [], captions: captionsOf(step.moves, sinceUs), requests: numbers, isInSetup: false };
     const phase = isSkipped ? "opening" : "running";
     this.#isSkipping = isSkipped;
     this.#show(phase, prediction, { ...begun, isInSetup: setup.length > 0 });

@@ -39,7 +39,7 @@ export type Result = LessonResult;
 
 /** A figure of a lesson. `view/lesson/Figures.svelte` draws them. */
 export type Part =
-  | { kind: "nodes" | "circle" | "arcs" | "probes" | "requests" | "times" | "overlap" | "versions" | "verdict" | "queue" }
+  | { kind: "nodes" | "circle" | "arcs" | "probes" | "requests" | "times" | "overlap" | "versions" | "merge" | "verdict" | "queue" }
   | { kind: "engine" | "flush" | "tables" | "tree" | "moved" | "modulo" | "partitions" | "shares" | "gossip" }
   | { kind: "filter"; filter: SmallFilter };
 
@@ -81,6 +81,8 @@ export type Lesson = readonly Step[];
 // --- moves ---
 
 export const put = (ms: number, through: number, value: string, w: number | null = null): Move => ({ ms, ask: { verb: "put", value, through, r: null, w } });
+/** A put with the context of the read before it. */
+export const merge = (ms: number, through: number, value: string): Move => ({ ms, ask: { verb: "put", value, through, r: null, w: null, hasContext: true } });
 export const get = (ms: number, through: number, r: number | null = null): Move => ({ ms, ask: { verb: "get", value: "", through, r, w: null } });
 export const call = (ms: number, through: number, words: readonly string[]): Move => ({ ms, call: { through, words } });
 export const setup = (move: Move): Move => ({ ...move, isSetup: true });

@@ -2,7 +2,7 @@
 import type { ClusterPicture } from "kvorum";
 import {
   A, B, C, D, E, FIVE, type Lesson, type Move, type Result, STRONG, type Seen,
-  crash, cut, get, heal, isDone, put, quorumOf, reachersOf, setup, show, slow, start, valueOf, wait, wipe,
+  crash, cut, get, heal, isDone, merge, put, quorumOf, reachersOf, setup, show, slow, start, valueOf, wait, wipe,
 } from "./step.ts";
 
 const SMALL: number[] = [A, B];
@@ -98,8 +98,21 @@ function cartsOf({ requests }: Seen): Result | null {
   return { truth: hasBread && hasCheese ? 2 : hasBread ? 0 : 1, facts: { count: values.length, first: values[0] ?? "", second: values[1] ?? "" } };
 }
 
+const MERGED = "milk, bread, cheese";
+
 export const conflict: Lesson = [
   { parts: show("nodes", "versions"), world: { options: FIVE }, says: 2, moves: TWO_CARTS, look: cartsOf },
+  {
+    parts: show("merge"),
+    says: 0,
+    // The pause lets the client hear its answer before it writes, at any speed.
+    moves: [get(0, A, 3), wait(100), merge(100, A, MERGED), get(300, D, 3), wait(300)],
+    look: ({ requests: [both, stored, read] }) => {
+      const values = isDone(read) ? read.received?.values : undefined;
+      if (both?.received?.values.length !== 2 || !isDone(stored) || values?.includes(MERGED) !== true) return null;
+      return { truth: values.length - 1, facts: { value: MERGED } };
+    },
+  },
   { parts: show("nodes", "versions"), world: { options: { ...FIVE, resolve: "lww" } }, says: 1, moves: TWO_CARTS, look: cartsOf },
 ];
 

@@ -9,6 +9,7 @@
   import Engine from "./figures/Engine.svelte";
   import Filter from "./figures/Filter.svelte";
   import Gossip from "./figures/Gossip.svelte";
+  import Merge from "./figures/Merge.svelte";
   import Moved from "./figures/Moved.svelte";
   import NodeSwitch from "./figures/NodeSwitch.svelte";
   import { keyNotes, ownerNotes, probeNotes, watchedNode } from "./figures/notes.ts";
@@ -52,6 +53,8 @@
       <Overlap {requests} />
     {:else if part.kind === "versions" && run !== null}
       <Versions />
+    {:else if part.kind === "merge"}
+      <Merge before={run?.keyBefore ?? scene.keyPicture} />
     {:else if part.kind === "verdict" && run !== null}
       <p class="verdict b {violation === undefined ? 'c-owner' : 'c-down'}" data-figure="verdict">
         {#if lesson.result !== null && !isPoked}{violation === undefined ? w("nothingLost") : brokenPromise(violation.checker)}{/if}
