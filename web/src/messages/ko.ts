@@ -318,7 +318,7 @@ export const ko = translated({
   "tree.branches": "가지",
   "tree.leaves": "리프",
   "tree.same": "루트가 같으므로 두 노드의 데이터도 같아요.",
-  "tree.differs": "첫 번째 차이는 {branch}번 가지의 {leaf}번 리프에 있어요.",
+  "tree.differs": "같은 곳(=)은 건너뛰고 다른 곳(≠)만 따라 내려가요. 첫 번째 차이는 {branch}번 가지의 {leaf}번 리프에 있어요.",
   "place.memtable": "멤테이블",
   "place.rows": "행 캐시",
   "place.frozen": "고정된 멤테이블",

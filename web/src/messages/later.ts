@@ -92,7 +92,7 @@ export const later = {
   "tree.branches": "branches",
   "tree.leaves": "leaves",
   "tree.same": "The roots are equal, so both nodes hold the same data.",
-  "tree.differs": "The first difference is in branch {branch}, leaf {leaf}.",
+  "tree.differs": "The comparison skips what is equal (=) and descends what differs (≠). The first difference is in branch {branch}, leaf {leaf}.",
 
   "place.memtable": "Memtable",
   "place.rows": "Row cache",

@@ -69,3 +69,18 @@ describe("the questions on CAP", { timeout: HANG_MS }, () => {
     await close();
   });
 });
+
+describe("a Merkle tree", { timeout: HANG_MS }, () => {
+  it("has one way down from the root to the leaf that differs, and none after the repair", async () => {
+    const { page, close } = await lessonAt("repair", 1, "answered", { language: "ko" });
+    const { branch, leaves } = (await sceneOf(page)).nodePicture.tree;
+    const way = page.locator("[data-tree] .differs text");
+    const leaf = leaves.indexOf("differs");
+    const names = (await way.allTextContents()).map((text) => text.trim());
+    assert.deepEqual(names, ["≠", `${branch + 1} ≠`, `${leaf + 1} ≠`]);
+    await assertTidy(page);
+    await skipTo(page, 2, "answered");
+    assert.equal(await way.count(), 0);
+    await close();
+  });
+});

@@ -102,7 +102,7 @@
   }
   /* A stopped node has no tree. Its room stays, so that the ring keeps its size. */
   .tree {
-    min-height: 136px;
+    min-height: 190px;
     width: min(100%, 480px);
     align-self: center;
   }
