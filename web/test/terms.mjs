@@ -12,7 +12,7 @@ const TERMS = [
   [/memtable/i, "a sorted table in memory", /멤테이블/, "메모리의 정렬된 표"],
   [/\bhash/i, "turns each name into a number", /해시/, "이름을 숫자로"],
   [/consistent hashing/i, "first node clockwise", /안정 해시/, "시계 방향으로 처음"],
-  [/virtual node/i, "100 places on the ring", /가상 노드/, "100자리"],
+  [/virtual node/i, "16 places on the ring", /가상 노드/, "16자리"],
   [/partition/i, "slices, called partitions", /파티션/, "조각인 파티션"],
   [/owner/i, "these three are its owners", /담당/, "이 셋이 담당 노드"],
   [/fallback|stood in/i, "stands in, as a fallback", /대체 노드/, "다음 노드가 대체 노드로"],

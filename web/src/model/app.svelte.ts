@@ -444,6 +444,7 @@ class PageApp implements App {
     if (act.kind === "open") return void this.#openLesson(act.name ?? this.#parts.lessons?.first() ?? "server");
     if (lessons === null) return;
     if (act.kind === "predict") return lessons.predict(act.choice);
+    if (act.kind === "adjust") return void lessons.adjust(act.name, act.value);
     if (act.kind === "poke") return void lessons.poke(act.fault);
     if (act.kind === "send") return void lessons.send(act.verb, act.through);
     if (act.kind === "close") {

@@ -9,7 +9,7 @@ import type { CallModel } from "./calls.ts";
 import type { Console } from "./console/console.svelte.ts";
 import type { LessonName } from "./lesson-names.ts";
 import type { Caption } from "./lessons/captions.ts";
-import type { Part } from "./lessons/step.ts";
+import type { Part, Slider } from "./lessons/step.ts";
 import type { Status } from "../engine/pictures.ts";
 import type { Rate } from "./request-rate.ts";
 import type { Fault, Reason, Received, Running, Trouble, Verb } from "../engine/protocol.ts";
@@ -179,6 +179,9 @@ export interface LessonScene {
   isAboutNode: boolean;
   /** The figures that the step needs. All else is hidden. */
   parts: readonly Part[];
+  sliders: readonly Slider[];
+  /** The reader has moved one of them, so the step's own words no longer fit. */
+  isAdjusted: boolean;
   /** `null` until the step is run. */
   run: LessonRun | null;
   /**
@@ -196,6 +199,7 @@ export interface LessonScene {
 export type LessonAct =
   | { kind: "open"; name: LessonName | null }
   | { kind: "predict"; choice: number }
+  | { kind: "adjust"; name: Slider["name"]; value: number }
   | { kind: "poke"; fault: Fault }
   | { kind: "send"; verb: "put" | "get"; through: number }
   | { kind: "close" | "run" | "skip" | "next" | "back" | "again" | "explore" };

@@ -84,3 +84,30 @@ describe("a Merkle tree", { timeout: HANG_MS }, () => {
     await close();
   });
 });
+
+describe("virtual nodes", { timeout: HANG_MS }, () => {
+  it("have the colour of their node, a slider that keeps the focus, and a key that walks", async () => {
+    const { page, close } = await lessonAt("clockwise", 2, "answered");
+    const colours = await page
+      .locator("[data-token]")
+      .evaluateAll((dots) => dots.map((dot) => [dot.dataset.token, getComputedStyle(dot).fill]));
+    assert.equal(new Set(colours.map(String)).size, 7);
+    assert.equal(new Set(colours.map(([, colour]) => colour)).size, 7);
+
+    await page.getByRole("slider", { name: "Virtual nodes per node" }).press("Home");
+    await says(page, ".came-out", "More virtual nodes even that out");
+    assert.equal(await page.locator("[data-token]").count(), 7);
+    await assertTidy(page);
+    await page.keyboard.press("End");
+    await says(page, ".came-out", "An even share would be 14%");
+    assert((await page.locator("[data-token]").count()) > 700);
+
+    await page.getByRole("button", { name: "next key" }).press("Enter");
+    await shows(page, () => window.kvorum.scene.keyPicture?.key === "cart:11");
+    const { picture, keyPicture } = await sceneOf(page);
+    const owners = picture.owners[keyPicture.partition].map((node) => "abcdefg"[node]);
+    assert.deepEqual(await page.locator("[data-figure=walk] .disc:not(.skipped)").allInnerTexts(), owners);
+    await assertTidy(page);
+    await close();
+  });
+});

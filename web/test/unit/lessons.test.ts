@@ -108,7 +108,7 @@ describe("the words of lessons", () => {
     expect(Object.keys(en.lessons)).toEqual([...LESSON_NAMES]);
     for (const [name, text] of Object.entries(en.frame)) expect(holesIn(Object.entries(ko.frame).find(([one]) => one === name)?.[1] ?? ""), name).toEqual(holesIn(text));
     for (const name of LESSON_NAMES) {
-      const shape = (words: typeof en): unknown => words.lessons[name]?.steps.map(({ close, choices, ask, during, more }) => [holesIn(close), choices?.length, ask !== undefined, during !== undefined, more !== undefined]);
+      const shape = (words: typeof en): unknown => words.lessons[name]?.steps.map(({ close, adjusted, choices, ask, during, more }) => [holesIn(close), adjusted?.map(holesIn), choices?.length, ask !== undefined, during !== undefined, more !== undefined]);
       expect(shape(ko), name).toEqual(shape(en));
     }
   });
@@ -123,7 +123,7 @@ describe("the words of lessons", () => {
   });
 
   it("put no particle behind a hole in Korean, and speak politely", () => {
-    const texts = Object.values(ko.lessons).flatMap(({ steps }) => steps.flatMap(({ say, ask, during, close, more }) => [say, ask ?? "", during ?? "", close, more ?? ""]));
+    const texts = Object.values(ko.lessons).flatMap(({ steps }) => steps.flatMap(({ say, ask, during, close, adjusted = [], more }) => [...adjusted, say, ask ?? "", during ?? "", close, more ?? ""]));
     for (const text of [...texts, ...Object.values(ko.frame)]) {
       expect(text).not.toMatch(/\}(?:은|는|이|가|을|를|와|과|으로|로)(?=[\s.,:]|$)/u);
       expect(text).not.toMatch(/(?:다|까|시오|하라)(?=[.:!?]|$)/u);

@@ -9,6 +9,8 @@ export interface StepWords {
   /** The caption while it runs, if its moves do not say what happens. */
   during?: string;
   close: string;
+  /** In place of `close` once the reader has moved a slider: a sentence for each choice that can come true. */
+  adjusted?: readonly string[];
   more?: string;
 }
 

@@ -75,6 +75,23 @@ const lookAtShares: Step["look"] = ({ after }) => {
   return after.moving.length > 0 ? null : { truth: isEven ? 0 : 1, facts: { least, most } };
 };
 
+const TOKEN_COUNTS = [1, 2, 4, 8, 16, 32, 64, 128];
+
+/** Seven nodes with so many virtual nodes each. */
+function virtualNodes(tokens: number): Step {
+  return {
+    parts: show("tokens"),
+    world: { options: { ...FIVE, nodes: 7, tokens, partitions: 512 } },
+    // With 16 virtual nodes, its walk meets one node twice.
+    key: "cart:10",
+    says: 0,
+    moves: [wait(10)],
+    sliders: [{ name: "tokens", value: tokens, stops: TOKEN_COUNTS }],
+    adjusted: (_, count) => virtualNodes(count),
+    look: lookAtShares,
+  };
+}
+
 export const clockwise: Lesson = [
   {
     parts: show("circle"),
@@ -82,8 +99,8 @@ export const clockwise: Lesson = [
     moves: [put(0, A, "milk", 3), wait(50)],
     look: ({ key }) => (key?.copies.length === 3 ? { truth: null, facts: { nodes: { nodes: key.copies.map(({ node }) => node) } } } : null),
   },
-  { parts: show("arcs"), world: { options: { ...FIVE, nodes: 7 } }, says: 1, moves: [wait(10)], look: lookAtShares },
-  { parts: show("arcs"), world: { options: { ...FIVE, nodes: 7, tokens: 100, partitions: 512 } }, says: 0, moves: [wait(10)], look: lookAtShares },
+  { parts: show("tokens"), world: { options: { ...FIVE, nodes: 7, partitions: 512 } }, says: 1, moves: [wait(10)], look: lookAtShares },
+  virtualNodes(16),
   {
     parts: show("partitions", "shares"),
     world: { options: { seed: "7", nodes: 5 } },

@@ -16,7 +16,7 @@ import { requestOf } from "./requests.ts";
 import { bloom } from "./storage.ts";
 import { strong } from "./strong.ts";
 import { cap, conflict, consistency, failure, gossip, hint, power, promise, repair } from "./trouble.ts";
-import { KEY, type Lesson, type Move, type Seen, type Step } from "./step.ts";
+import { KEY, type Lesson, type Move, type Seen, type Slider, type Step } from "./step.ts";
 
 const LESSONS: Readonly<Record<LessonName, Lesson>> = {
   server, clockwise, ring, copies, quorum, consistency, failure, gossip, hint, repair, cap, conflict, strong, queue, power, bloom, promise,
@@ -49,6 +49,8 @@ export class Lessons {
   readonly #setDraft: Actions["setDraft"];
   #name: LessonName = "server";
   #step = 0;
+  /** What stands in for the current step since the reader has moved a slider. */
+  #adjusted: Step | null = null;
   /** Where each step begins, as soon as that is known. */
   #starts: (Reproduction | undefined)[] = [];
   /** Counts what was asked for: what was begun for something earlier is dropped. */
@@ -121,7 +123,7 @@ export class Lessons {
     if (turn !== this.#turn) return;
     if (!isWhole) return this.#show(this.#isFigure ? "unexpected" : "playing", prediction);
     const result = step.look(this.#seen(run, lastBefore, sinceUs, lookedUp));
-    const isExpected = result !== null && result.truth === (step.says ?? null);
+    const isExpected = result !== null && (this.#adjusted !== null || result.truth === (step.says ?? null));
     this.#show(isExpected ? "answered" : "unexpected", prediction, run, result);
     if (!isExpected) return;
     const next = this.#lesson[this.#step + 1];
@@ -136,6 +138,14 @@ export class Lessons {
     this.#world.hurry();
   }
 
+  /** The reader moves a slider: the step is played again with that number, and only its result is shown. */
+  async adjust(name: Slider["name"], value: number): Promise<void> {
+    const step = this.#current();
+    const isOffered = step?.sliders?.some((slider) => slider.name === name && slider.stops.includes(value));
+    if (this.shown === null || isOffered !== true) return;
+    await this.#pose(this.#step, true, step?.adjusted?.(name, value));
+  }
+
   /** The reader kills or starts a node, or cuts or heals a link. */
   async poke(fault: Fault): Promise<void> {
     if (!(await this.#handOver())) return;
@@ -147,7 +157,7 @@ export class Lessons {
   async send(verb: "put" | "get", through: number): Promise<void> {
     if (!(await this.#handOver())) return;
     if (this.#name === "queue") return void (await this.#world.perform(KEY, [...queueMoves(this.#world.shown.calls, verb, through), AFTERMATH]));
-    const request = requestOf(this.#lesson.slice(0, this.#step + 1), verb, through, verb === "put" ? this.#putCount++ : 0);
+    const request = requestOf(this.#stepsSoFar, verb, through, verb === "put" ? this.#putCount++ : 0);
     await this.#world.perform(this.#world.shown.selectedKey ?? KEY, [request, AFTERMATH]);
   }
 
@@ -194,13 +204,17 @@ export class Lessons {
   }
 
   #current(): Step | undefined {
-    return this.#lesson[this.#step];
+    return this.#adjusted ?? this.#lesson[this.#step];
+  }
+
+  get #stepsSoFar(): Lesson {
+    return this.#lesson.slice(0, this.#step).concat(this.#current() ?? []);
   }
 
   #show(phase: LessonScene["phase"], prediction: number | null, run: LessonRun | null = null, result: LessonScene["result"] = null): void {
     const number = LESSON_NAMES.indexOf(this.#name) + 1;
-    const { node, parts = [] } = this.#current() ?? {};
-    this.shown = { name: this.#name, number, step: this.#step, steps: this.#lesson.length, isAboutNode: node !== undefined, parts, run, phase, pokedUs: null, prediction, result };
+    const { node, parts = [], sliders = [] } = this.#current() ?? {};
+    this.shown = { name: this.#name, number, step: this.#step, steps: this.#lesson.length, isAboutNode: node !== undefined, parts, sliders, isAdjusted: this.#adjusted !== null, run, phase, pokedUs: null, prediction, result };
   }
 
   /** Ends the demonstration and takes its closing sentence back. `false` if there is no cluster to poke. */
@@ -224,22 +238,25 @@ export class Lessons {
     return performed;
   }
 
-  async #pose(index: number, isSkipped = false): Promise<void> {
+  async #pose(index: number, isSkipped = false, adjusted: Step | null = null): Promise<void> {
     const turn = ++this.#turn;
+    // With other numbers the step begins in another cluster.
+    if (adjusted !== null || this.#adjusted !== null) this.#starts[this.#step] = undefined;
+    this.#adjusted = adjusted;
     this.#step = index;
     this.#beforeJudgement = null;
     // The picture may not show the last poke yet.
     const isChanged = this.shown?.phase === "poked";
     this.#show("opening", null);
-    this.#setDraft(draftOf(this.#lesson.slice(0, index + 1)));
+    this.#setDraft(draftOf(this.#stepsSoFar));
     if (!(await this.#goTo(index, turn, isChanged))) return;
     this.#show("asked", null);
-    if (this.#isFigure) await this.run(isSkipped);
+    if (this.#isFigure || adjusted !== null) await this.run(isSkipped);
   }
 
   /** Makes the moment of a question again, if it is not there. `false` if something else was asked for meanwhile. */
   async #goTo(index: number, turn: number, isChanged = false): Promise<boolean> {
-    const step = this.#lesson[index];
+    const step = this.#current();
     const start = this.#starts[index];
     if (step === undefined) return false;
     const { shown } = this.#world;

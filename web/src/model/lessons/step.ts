@@ -39,13 +39,21 @@ export type Result = LessonResult;
 
 /** A figure of a lesson. `view/lesson/Figures.svelte` draws them. */
 export type Part =
-  | { kind: "nodes" | "circle" | "arcs" | "probes" | "requests" | "times" | "overlap" | "versions" | "merge" | "verdict" | "queue" }
+  | { kind: "nodes" | "circle" | "tokens" | "probes" | "requests" | "times" | "overlap" | "versions" | "merge" | "verdict" | "queue" }
   | { kind: "engine" | "flush" | "tables" | "tree" | "moved" | "modulo" | "partitions" | "shares" | "gossip" }
   | { kind: "filter"; filter: SmallFilter };
 
 type PlainKind = Exclude<Part["kind"], "filter">;
 
 export const show = (...kinds: PlainKind[]): Part[] => kinds.map((kind) => ({ kind }));
+
+/** A number that the reader can set. */
+export interface Slider {
+  name: "tokens" | "n" | "r" | "w";
+  value: number;
+  /** Ascending. */
+  stops: readonly number[];
+}
 
 export interface Step {
   parts: readonly Part[];
@@ -68,6 +76,10 @@ export interface Step {
   says?: number;
   /** The run goes on to the end of its script and its judgement. */
   isJudged?: boolean;
+  /** Once the step has run, the reader can move these. A step that has them has its own `world`. */
+  sliders?: readonly Slider[];
+  /** The same step with another number. */
+  adjusted?(name: Slider["name"], value: number): Step;
   look(seen: Seen): Result | null;
 }
 

@@ -1,6 +1,5 @@
 <!-- The figures that a step names, one under the other. -->
 <script lang="ts">
-  import { sharesOf } from "../../model/lessons/moved.ts";
   import type { LessonScene } from "../../model/scene.ts";
   import { useView } from "../context.ts";
   import { brokenPromise } from "../names.ts";
@@ -21,6 +20,7 @@
   import Tables from "./figures/Tables.svelte";
   import Times from "./figures/Times.svelte";
   import Versions from "./figures/Versions.svelte";
+  import VirtualNodes from "./figures/VirtualNodes.svelte";
   import { hasPart } from "./parts.ts";
   import { w } from "./text.svelte.ts";
 
@@ -29,7 +29,7 @@
   const { picture } = $derived(scene);
   const { run } = $derived(lesson);
   const isPoked = $derived(lesson.phase === "poked");
-  const hasRing = $derived(hasPart(lesson, "nodes", "circle", "arcs", "probes", "partitions", "gossip"));
+  const hasRing = $derived(hasPart(lesson, "nodes", "circle", "tokens", "probes", "partitions", "gossip"));
   /** Those still to come are `undefined`: their rows are kept free, so that nothing jumps. */
   const requests = $derived((run?.requests ?? []).map((number) => scene.requests.find((one) => one.number === number && one.startedUs < (lesson.pokedUs ?? Infinity))));
   const violation = $derived(scene.verdict?.violations[0]);
@@ -79,10 +79,8 @@
       <Shares title={w("copiesHeld")} amounts={picture.nodes.map(({ partitions }) => partitions)} hasSwitches={!hasRing} />
     {:else if part.kind === "circle"}
       <Cluster name="circle" dial="circle" notes={keyNotes(scene, picture)} />
-    {:else if part.kind === "arcs"}
-      {const isDense = $derived(picture.nodes.some(({ tokens = [] }) => tokens.length > 1))}
-      <Cluster name="arcs" dial={isDense ? "table" : "circle"} notes={picture.nodes.map(() => ({ role: "", body: "", tone: "plain" }))} detail={{ hasKey: false }} />
-      <div style:visibility={run === null && !isPoked ? "hidden" : undefined}><Shares title={w(isDense ? "denseShare" : "ringShare")} amounts={sharesOf(picture)} unit="%" /></div>
+    {:else if part.kind === "tokens"}
+      <VirtualNodes {picture} hasShares={run !== null || isPoked} />
     {:else if part.kind === "gossip"}
       <Gossip {picture} {run} {isPoked} />
     {/if}

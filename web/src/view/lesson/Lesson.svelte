@@ -2,11 +2,13 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import { t } from "../../messages/index.svelte.ts";
-  import { useView } from "../context.ts";
+  import { provideView, useView } from "../context.ts";
   import { clock } from "../names.ts";
   import Buttons from "./Buttons.svelte";
   import Figures from "./Figures.svelte";
   import PokeBar from "./PokeBar.svelte";
+  import Sliders from "./Sliders.svelte";
+  import { steady } from "./steady.ts";
   import StepText from "./StepText.svelte";
   import { captionOf, text, w } from "./text.svelte.ts";
 
@@ -16,7 +18,10 @@
     /** Of the full lesson, for a figure that links to it. */
     href?: string | null;
   } = $props();
-  const { scene, say } = useView();
+  const view = useView();
+  const { say } = view;
+  const scene = steady(view.scene);
+  provideView({ ...view, scene });
   /** In the essay a figure is one step without words: the text around it has them. */
   const isBare = $derived(isFigure && href === null);
   const lesson = $derived(scene.lesson);
@@ -49,6 +54,7 @@
       </div>
       <div class="stage" bind:clientHeight={stageHeight} style:--held-height={heldHeight}>
         {#if phase !== "opening"}<Figures {lesson} />{/if}
+        {#if lesson.sliders.length > 0 && (lesson.result !== null || lesson.isAdjusted)}<Sliders sliders={lesson.sliders} />{/if}
         <p class="caption" data-caption>
           <b>{caption}</b>
           {#if phase === "running" && (lesson.run?.captions.length ?? 0) > 0}<span class="m">{clock(scene.nowUs)}</span>{/if}

@@ -19,7 +19,7 @@
 </script>
 
 <div class="bar">
-  <p class="c-flight">{t(hasPart(lesson, "nodes", "circle", "arcs", "probes", "partitions") ? "poke.inviteRing" : "poke.inviteNode")}</p>
+  <p class="c-flight">{t(hasPart(lesson, "nodes", "circle", "probes", "partitions") ? "poke.inviteRing" : "poke.inviteNode")}</p>
   {#if (scene.picture?.cuts.length ?? 0) > 0}<button type="button" onclick={() => onPoke(healAll())}>{healAll().label}</button>{/if}
   {#each ["put", "get"] as const as verb (verb)}
     <button type="button" lang="en" data-send={verb} onclick={() => actions.lesson({ kind: "send", verb, through })}>{hasPart(lesson, "queue") ? QUEUE_COMMANDS[verb] : verb}</button>

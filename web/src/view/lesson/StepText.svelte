@@ -15,7 +15,8 @@
   const SENT_COUNT_MAX = 3;
   const { phase, result, prediction, pokedUs } = $derived(lesson);
   const isAsking = $derived(phase === "asked" || phase === "opening");
-  const closing = $derived(phase === "answered" && result !== null ? closingOf(scene, step.close, result) : "");
+  const close = $derived(lesson.isAdjusted ? (step.adjusted?.[result?.truth ?? 0] ?? "") : step.close);
+  const closing = $derived(phase === "answered" && result !== null ? closingOf(scene, close, result) : "");
   const answer = $derived(step.choices?.[result?.truth ?? 0] ?? "");
   const sent = $derived(scene.requests.filter(({ startedUs }) => startedUs >= (pokedUs ?? Infinity)).slice(-SENT_COUNT_MAX));
   const violation = $derived(scene.verdict?.violations[0]);
@@ -23,24 +24,24 @@
   // A figure that loads while the reader scrolls by stays silent.
   let wasRun = false;
   $effect(() => {
-    wasRun ||= phase === "running";
+    wasRun ||= phase === "running" || lesson.isAdjusted;
     if (wasRun && closing !== "") say(closing);
   });
 </script>
 
 <div class="text" role="group" aria-label={t("lesson.label")}>
   {#if phase === "poked"}
-    {#if !isBare}<p class="m optional">{step.say}</p>{/if}
+    {#if !isBare && !lesson.isAdjusted}<p class="m optional">{step.say}</p>{/if}
     <div class="came-out poked" aria-live="polite">
       {#if hasPart(lesson, "queue")}<p>{w("queuePoked")}</p>
       {:else if sent.length > 0}<Requests requests={sent} />{:else}<p>{t("poke.changed")}</p>{/if}
       {#if violation !== undefined}<p class="b c-down">{brokenPromise(violation.checker)}</p>{/if}
     </div>
   {:else if !isBare}
-    <p class={{ m: closing !== "", optional: !isAsking && !isFigure }}>{step.say}</p>
+    {#if !lesson.isAdjusted}<p class={{ m: closing !== "", optional: !isAsking && !isFigure }}>{step.say}</p>{/if}
     {#if step.ask !== undefined && isAsking && !isFigure}
       <Question {lesson} ask={step.ask} choices={step.choices ?? []} />
-    {:else if step.ask !== undefined}
+    {:else if step.ask !== undefined && !lesson.isAdjusted}
       <p class="ask b" data-question>{step.ask}</p>
     {/if}
     {#if closing !== ""}

@@ -4,10 +4,9 @@
   import { nameIn } from "../../names.ts";
   import NodeSwitch from "./NodeSwitch.svelte";
 
-  let { title, amounts, unit = "", hasSwitches = false }: {
+  let { title, amounts, hasSwitches = false }: {
     title: string;
     amounts: readonly number[];
-    unit?: string;
     /** Puts a button under each bar, where no other figure has one for the node. */
     hasSwitches?: boolean;
   } = $props();
@@ -21,7 +20,7 @@
       <li>
         <span class="bar" style:height="{(2.4 * amount) / most}em" style:margin-top="{2.4 - (2.4 * amount) / most}em"></span>
         {#if hasSwitches}<NodeSwitch {node} />{/if}
-        <span>{#if !hasSwitches}<b class="b">{nameIn(scene, node)}</b>{/if} {amount}{unit}</span>
+        <span>{#if !hasSwitches}<b class="b">{nameIn(scene, node)}</b>{/if} {amount}</span>
       </li>
     {/each}
   </ul>

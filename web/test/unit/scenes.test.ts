@@ -1,0 +1,68 @@
+/** What the figures of lessons show for the numbers that a reader sets, on the real core. */
+import { Cluster } from "kvorum";
+import { describe, expect, it } from "vitest";
+import type { App } from "../../src/model/app.svelte.ts";
+import type { Slider } from "../../src/model/lessons/step.ts";
+import { ownedArcs, tokenWalk } from "../../src/model/lessons/tokens.ts";
+import { realPage, until } from "./real-page.ts";
+
+function phase({ scene }: App, wanted: RegExp): Promise<void> {
+  return until(() => expect(scene.lesson?.phase).toMatch(wanted));
+}
+
+async function answer(app: App): Promise<void> {
+  await phase(app, /asked/);
+  app.actions.lesson({ kind: "run" });
+  await phase(app, /answered|unexpected/);
+  expect(app.scene.lesson?.phase).toBe("answered");
+}
+
+/** Plays a lesson up to the result of a step. */
+async function resultOf(name: string, step: number): Promise<App> {
+  const { app } = await realPage(`#lesson=${name}`);
+  app.actions.setSlowMotion(false);
+  app.actions.setSpeed(100);
+  await answer(app);
+  for (let done = 0; done < step; done++) {
+    app.actions.lesson({ kind: "next" });
+    await answer(app);
+  }
+  return app;
+}
+
+/** Moves sliders without waiting in between, as a finger does. */
+async function adjust(app: App, ...moves: [Slider["name"], number][]): Promise<void> {
+  for (const [name, value] of moves) app.actions.lesson({ kind: "adjust", name, value });
+  await phase(app, /answered|unexpected/);
+  expect(app.scene.lesson?.phase, JSON.stringify(moves)).toBe("answered");
+}
+
+describe("virtual nodes", () => {
+  it.each([1, 16, 128])("lead the walk to the core's owners: %i for each node", async (tokens) => {
+    const cluster = await Cluster.create({ seed: 7, nodes: 7, placement: "ring", tokens, partitions: 512 });
+    cluster.run({ until: 2_000_000 });
+    const picture = cluster.inspect();
+    const walks = picture.owners.map((_, partition) => tokenWalk(picture, partition));
+    const met = walks.map((walk) => walk.filter(({ place }) => place !== null).map(({ node }) => node));
+    expect(met).toEqual(picture.owners);
+    expect(walks.flat().some(({ place }) => place === null)).toBe(tokens > 1);
+    const painted = ownedArcs(picture).flatMap(({ node, from, to }) => Array<number>(to - from).fill(node));
+    expect(painted).toEqual(picture.owners.map(([first]) => first));
+  });
+
+  it("follow their slider, and are as before when the reader comes back", async () => {
+    const app = await resultOf("clockwise", 2);
+    const { scene, actions } = app;
+    const tokens = (): number | undefined => scene.picture?.nodes[0]?.tokens?.length;
+    const first = tokens();
+    await adjust(app, ["tokens", 64], ["tokens", 2]);
+    expect([tokens(), scene.lesson?.result?.truth]).toEqual([2, 1]);
+    await adjust(app, ["tokens", 3], ["n", 1]);
+    expect(tokens(), "only what a slider offers is taken").toBe(2);
+    actions.lesson({ kind: "next" });
+    await phase(app, /asked/);
+    actions.lesson({ kind: "back" });
+    await answer(app);
+    expect([tokens(), scene.lesson?.isAdjusted]).toEqual([first, false]);
+  });
+});
