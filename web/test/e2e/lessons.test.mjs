@@ -23,7 +23,7 @@ const LAST_PICTURES = {
   ring: [/17% moved Consistent hashing 50% moved Hash modulo n.*cart:42.*f 33/, /16% moved.*b 0/],
   copies: [/coordinator “milk”/, /a owner declared down b owner declared down.*stood in.*“milk”$/],
   quorum: [/W 2: the client waited.*b [\d.]+ ms, not needed/, /W 3: the client waited 20\d ms/],
-  consistency: [/“old”, stale.*“new”$/, /W 2 stored stored.*R 2 answered answered/],
+  consistency: [/“old”, stale.*“new”$/, /W 2 stored stored a “new” b “new” c “old” answered answered.*R 2 → “new” R 2 \+ W 2 > N 3/],
   failure: [/a no link to b b counts as up c reaches b/, /b declared down.*reports b/],
   gossip: [/19 \/ 19/],
   hint: [/d hint for b “milk”/, /b owner “milk” c owner “milk”$/],

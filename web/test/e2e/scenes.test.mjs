@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe } from "node:test";
 import { it } from "../../../wasm/npm/test/matrix.mjs";
-import { HANG_MS, crowded, fixture, open, sceneOf, shows, violations } from "./harness.mjs";
+import { HANG_MS, crowded, fixture, open, sceneOf, shows, tabOf, violations } from "./harness.mjs";
 
 const stand = fixture();
 const PHONE = { width: 360, height: 640 };
@@ -107,6 +107,24 @@ describe("virtual nodes", { timeout: HANG_MS }, () => {
     const { picture, keyPicture } = await sceneOf(page);
     const owners = picture.owners[keyPicture.partition].map((node) => "abcdefg"[node]);
     assert.deepEqual(await page.locator("[data-figure=walk] .disc:not(.skipped)").allInnerTexts(), owners);
+    await assertTidy(page);
+    await close();
+  });
+});
+
+describe("the figure on quorums", { timeout: HANG_MS }, () => {
+  it("lets the keyboard set N, W and R in the essay, and shows what the reader then receives", async () => {
+    const { page, close } = await tabOf(stand.browser, PHONE);
+    await page.goto(new URL("essay.html", stand.site.page).href);
+    const figure = page.locator("[data-lesson-figure=consistency]");
+    await figure.evaluate((element) => element.scrollIntoView());
+    await says(figure, "[data-rule]", "R 2 + W 2 > N 3");
+    await figure.getByRole("slider", { name: "owners N" }).press("End");
+    await says(figure, "[data-figure=overlap]", /“old”\s*R 2 \+ W 2 ≤ N 5: a read can miss/);
+    assert.equal(await figure.locator("th.both").count(), 0);
+    for (const key of ["Tab", "ArrowRight", "Tab", "ArrowRight"]) await page.keyboard.press(key);
+    await says(figure, "[data-figure=overlap]", /“new”\s*R 3 \+ W 3 > N 5/);
+    assert.match(await figure.locator("th.both").innerText(), /^c\s+“new”$/);
     await assertTidy(page);
     await close();
   });

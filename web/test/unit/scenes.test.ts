@@ -1,8 +1,9 @@
 /** What the figures of lessons show for the numbers that a reader sets, on the real core. */
 import { Cluster } from "kvorum";
 import { describe, expect, it } from "vitest";
+import { cellsOf } from "../../../wasm/npm/test/matrix.mjs";
 import type { App } from "../../src/model/app.svelte.ts";
-import type { Slider } from "../../src/model/lessons/step.ts";
+import { type Slider, quorumOf } from "../../src/model/lessons/step.ts";
 import { ownedArcs, tokenWalk } from "../../src/model/lessons/tokens.ts";
 import { realPage, until } from "./real-page.ts";
 
@@ -64,5 +65,31 @@ describe("virtual nodes", () => {
     actions.lesson({ kind: "back" });
     await answer(app);
     expect([tokens(), scene.lesson?.isAdjusted]).toEqual([first, false]);
+  });
+});
+
+describe("the figure on quorums", () => {
+  it.each(cellsOf({ short: [3], long: [1, 2, 4, 5] }))(
+    "misses the write exactly if R + W is at most N: %i",
+    async (n: number) => {
+      const app = await resultOf("consistency", 1);
+      for (let w = 1; w <= n; w++) {
+        for (let r = 1; r <= n; r++) {
+          await adjust(app, ["n", n], ["w", w], ["r", r]);
+          const [, write, read] = app.scene.requests;
+          expect(read?.received?.values, `W ${String(w)}, R ${String(r)}`).toEqual([r + w > n ? "new" : "old"]);
+          // The figure has a column only for owners, so no fallback may have voted.
+          const voters = [write, read].map((one) => one && quorumOf(one).toSorted());
+          const owners = [...Array(n).keys()];
+          expect(voters).toEqual([owners.slice(0, w), owners.slice(n - r)]);
+        }
+      }
+    },
+  );
+
+  it("lowers R and W with N", async () => {
+    const app = await resultOf("consistency", 1);
+    await adjust(app, ["n", 1]);
+    expect(app.scene.lesson?.sliders.map(({ value }) => value)).toEqual([1, 1, 1]);
   });
 });

@@ -1,8 +1,9 @@
 /** The lessons about trouble: what is read while copies differ, cuts, conflicts, failures, and what heals them. */
 import type { ClusterPicture } from "kvorum";
+import { overlap } from "./overlap.ts";
 import {
   A, B, C, D, E, FIVE, type Lesson, type Move, type Result, STRONG, type Seen,
-  crash, cut, get, heal, isDone, merge, put, quorumOf, reachersOf, setup, show, slow, start, valueOf, wait, wipe,
+  crash, cut, get, heal, isDone, merge, put, reachersOf, setup, show, slow, start, valueOf, wait, wipe,
 } from "./step.ts";
 
 const SMALL: number[] = [A, B];
@@ -20,17 +21,7 @@ export const consistency: Lesson = [
       return { truth: first === "new" ? 0 : last === "new" ? 2 : 1, facts: { first, last } };
     },
   },
-  {
-    parts: show("nodes", "overlap"),
-    says: 1,
-    moves: [put(0, A, "newest", 2), get(20, B, 2), wait(1_500)],
-    look: ({ requests: [stored, read], after: { keyspace } }) => {
-      const value = valueOf(read);
-      if (!isDone(stored) || !isDone(read) || value === null) return null;
-      const both = quorumOf(read).filter((node) => quorumOf(stored).includes(node));
-      return both.length === 0 ? null : { truth: value === "newest" ? 1 : 0, facts: { r: read.needed, w: stored.needed, n: keyspace.n, value, both: { nodes: both } } };
-    },
-  },
+  overlap({ n: 3, r: 2, w: 2 }),
 ];
 
 /** Who was served on the two sides: both, the larger one, the smaller one, nobody. */

@@ -36,7 +36,7 @@
 </script>
 
 {#if picture !== null}
-  {#if !hasRing && !hasPart(lesson, "shares")}
+  {#if !hasRing && !hasPart(lesson, "shares", "overlap")}
     <div class="switches">{#each picture.nodes as { name }, node (name)}<NodeSwitch {node} />{/each}</div>
   {/if}
   {#each lesson.parts as part (part.kind)}
@@ -49,7 +49,7 @@
       <Requests {requests} />
     {:else if part.kind === "times" && run !== null}
       <Times />
-    {:else if part.kind === "overlap" && run !== null}
+    {:else if part.kind === "overlap"}
       <Overlap {requests} />
     {:else if part.kind === "versions" && run !== null}
       <Versions />

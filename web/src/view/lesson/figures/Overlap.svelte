@@ -1,55 +1,117 @@
-<!-- The owners that made up the quorum of a write and of a read. Those in both are marked. -->
+<!-- The owners of a key in a row, the quorum of a write above them, and that of a read below. Those in both are marked. -->
 <script lang="ts">
-  import { quorumOf } from "../../../model/lessons/step.ts";
+  import { quorumOf, valueOf } from "../../../model/lessons/step.ts";
   import type { RequestModel } from "../../../model/scene.ts";
-  import { useView } from "../../context.ts";
-  import { nameIn } from "../../names.ts";
+  import { useScene } from "../../context.ts";
   import { quorumName, w } from "../text.svelte.ts";
+  import NodeSwitch from "./NodeSwitch.svelte";
+  import { toneOf } from "./notes.ts";
 
   let { requests }: { requests: readonly (RequestModel | undefined)[] } = $props();
-  const { scene } = useView();
+  const scene = useScene();
+  const [write, read] = $derived(requests);
   const owners = $derived(scene.picture?.owners[scene.keyPicture?.partition ?? 0] ?? []);
-  const isInAll = (node: number): boolean => requests.every((request) => request !== undefined && quorumOf(request).includes(node));
+  const [stored, answered] = $derived([write ? quorumOf(write) : [], read ? quorumOf(read) : []]);
+  const received = $derived(valueOf(read));
+  const oldValue = $derived(scene.requests.find(({ verb }) => verb === "put")?.value);
+  /** At the moment of the read. The write reaches the other owners only later. */
+  const heldBy = (node: number) => (stored.includes(node) ? write?.value : oldValue);
+  /** The reader's own writes would make those values untrue. */
+  const isPoked = $derived(scene.lesson?.phase === "poked");
+  const isInBoth = (node: number): boolean => stored.includes(node) && answered.includes(node);
 </script>
 
-<table data-figure="overlap">
-  <thead>
-    <tr><td></td>{#each owners as node (node)}<th scope="col" class={{ both: isInAll(node) }}>{nameIn(scene, node)}</th>{/each}</tr>
-  </thead>
-  <tbody>
-    {#each requests.filter((request) => request !== undefined) as request (request.number)}
-      {const value = $derived(request.value ?? request.received?.values[0])}
-      <tr>
-        <th scope="row">{request.verb}{value === undefined ? "" : ` “${value}”`}, {quorumName(scene, request.verb, request.needed)}</th>
-        {#each owners as node (node)}<td class={{ both: isInAll(node) }}>{quorumOf(request).includes(node) ? w(request.verb === "get" ? "answered" : "stored") : ""}</td>{/each}
-      </tr>
+{#snippet quorum(nodes: readonly number[], word: string, tone: string)}
+  <tr>
+    {#each owners as node (node)}
+      <td class={{ both: isInBoth(node) }}>
+        <div class={["band", { in: nodes.includes(node) }]} style:--colour="var(--{tone})">
+          {nodes.includes(node) ? word : ""}
+        </div>
+      </td>
     {/each}
-  </tbody>
-</table>
+  </tr>
+{/snippet}
+
+<div class="overlap" data-figure="overlap">
+  <p class="b c-conflict">
+    {#if write}{w("writeQuorum", { value: write.value ?? "", quorum: quorumName(scene, "put", write.needed) })}{/if}
+  </p>
+  <table>
+    <tbody>
+      {@render quorum(stored, w("stored"), "conflict")}
+      <tr>
+        {#each owners as node (node)}
+          <th scope="col" class={{ both: isInBoth(node) }}>
+            <NodeSwitch {node} />
+            <span class={`c-${toneOf(scene, heldBy(node))}`} style:visibility={isPoked ? "hidden" : undefined}>
+              “{heldBy(node)}”
+            </span>
+          </th>
+        {/each}
+      </tr>
+      {@render quorum(answered, w("answered"), "flight")}
+    </tbody>
+  </table>
+  <p class="b c-flight">
+    {#if read}
+      {w("readQuorum", { quorum: quorumName(scene, "get", read.needed) })}
+      {#if received !== null}→ <span class="c-{toneOf(scene, received)}">“{received}”</span>{/if}
+    {/if}
+  </p>
+  <p class="rule" data-rule>
+    {#if write && read && received !== null}
+      {const numbers = $derived({ n: owners.length, r: read.needed, w: write.needed })}
+      {w(numbers.r + numbers.w > numbers.n ? "mustOverlap" : "mayMiss", numbers)}
+    {/if}
+  </p>
+</div>
 
 <style>
-  table {
+  .overlap {
+    width: min(100%, 34em);
     align-self: center;
-    border-collapse: collapse;
-    width: min(100%, 32em);
     text-align: center;
   }
-  tr > * {
+  p {
+    min-height: 1.9em;
+    font-size: 1.15em;
+    line-height: 1.9;
+  }
+  .rule {
+    font-weight: 600;
+  }
+  table {
+    width: 100%;
+    table-layout: fixed;
+    border-collapse: collapse;
+  }
+  th {
+    padding: 0.5em 0;
+    font-weight: 600;
+  }
+  th :global(button) {
+    margin: 0 auto;
+  }
+  td {
+    padding: 0.3em 0;
+  }
+  .band {
     height: 2em;
-    border-bottom: 1px solid var(--hair);
+    line-height: 2;
   }
-  td,
-  [scope="col"] {
-    width: 17%;
-  }
-  [scope="row"] {
-    text-align: left;
-    font-weight: 400;
-    white-space: nowrap;
+  .in {
+    color: var(--on-role);
+    background: var(--colour);
   }
   .both {
     background: var(--band);
-    font-weight: 600;
     border-inline: 2px solid var(--ink);
+  }
+  tr:first-child .both {
+    border-top: 2px solid var(--ink);
+  }
+  tr:last-child .both {
+    border-bottom: 2px solid var(--ink);
   }
 </style>
