@@ -13,7 +13,7 @@ async function lesson(name: string) {
 
 describe("a lesson", () => {
   it("makes the same run when its setup is skipped", async () => {
-    const { app, scene, act, phase } = await lesson("cap");
+    const { app, scene, act, phase } = await lesson("strong");
     act({ kind: "run" });
     await phase("answered");
     const watched = await app.reproduction();
