@@ -38,11 +38,12 @@ export function nodePictureOf(cluster: Cluster, node: number, key: string | null
   return unlessRefused(() => cluster.inspect(key === null ? { node } : { node, key }));
 }
 
-/** Asks the filters of a node for each key. */
+/** Asks a node how it would read each key. */
 export function lookUp(cluster: Cluster, node: number, keys: readonly string[]): LookedUp {
-  const found: LookedUp = { skipped: 0, fooled: 0, fooledBy: null };
+  const found: LookedUp = { skipped: 0, fooled: 0, fooledBy: null, inMemory: [], onDisk: [] };
   for (const key of keys) {
-    for (const { answer } of nodePictureOf(cluster, node, key)?.shards.flatMap(({ read }) => read) ?? []) {
+    for (const { place, answer } of nodePictureOf(cluster, node, key)?.shards.flatMap(({ read }) => read) ?? []) {
+      if (answer === "found") (place === "table" ? found.onDisk : found.inMemory).push(key);
       if (answer === "no") found.skipped += 1;
       if (answer !== "falsePositive") continue;
       found.fooled += 1;

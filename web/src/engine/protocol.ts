@@ -238,6 +238,9 @@ export interface LookedUp {
   /** Tables that were read for nothing, and the first key that led there. */
   fooled: number;
   fooledBy: string | null;
+  /** The keys whose newest value is in memory, and those that a read has to fetch from a table. */
+  inMemory: string[];
+  onDisk: string[];
 }
 
 /** All that makes the same state again. */

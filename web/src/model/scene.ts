@@ -12,7 +12,7 @@ import type { Caption } from "./lessons/captions.ts";
 import type { Part, Slider } from "./lessons/step.ts";
 import type { Status } from "../engine/pictures.ts";
 import type { Rate } from "./request-rate.ts";
-import type { Fault, Reason, Received, Running, Trouble, Verb } from "../engine/protocol.ts";
+import type { Fault, LookedUp, Reason, Received, Running, Trouble, Verb } from "../engine/protocol.ts";
 
 export type { CallModel, LessonName };
 export type { Fault, Reason, Received, Running, Trouble, Verb };
@@ -160,8 +160,9 @@ export interface LessonRun {
   /** The cluster at the question, and at each moment at which the step has looked since. */
   before: ClusterPicture;
   trail: readonly ClusterPicture[];
-  /** The key at the question. */
+  /** The key and the node that is looked at, at the question. */
   keyBefore: KeyPicture | null;
+  insideBefore: NodePicture | null;
   captions: readonly Caption[];
   /** Numbers of the requests that the step is about, including those still to come. */
   requests: readonly number[];
@@ -182,6 +183,8 @@ export interface LessonScene {
   sliders: readonly Slider[];
   /** The reader has moved one of them, so the step's own words no longer fit. */
   isAdjusted: boolean;
+  /** Where the keys of the step's survey were when their node last ran. */
+  surveyed: LookedUp | null;
   /** `null` until the step is run. */
   run: LessonRun | null;
   /**

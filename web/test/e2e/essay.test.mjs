@@ -70,7 +70,7 @@ describe("an embedded lesson", { timeout: HANG_MS }, () => {
     assert.equal(await frame.locator("header").count(), 0);
     assert.equal(await frame.getByRole("link").getAttribute("href"), "./?lang=ko#lesson=server");
     await page.setContent(frameOf("none"));
-    await frame.getByRole("alert").filter({ hasText: "server, clockwise" }).waitFor();
+    await frame.getByRole("alert").filter({ hasText: "server, memory, clockwise" }).waitFor();
     await close();
   });
 });

@@ -56,6 +56,7 @@ describe("a figure", { timeout: HANG_MS }, () => {
   /** Its kind, its lesson and step, the node to kill, and what the lesson shows then. */
   const KINDS = [
     ["engine", "server", 0, "a", /lost with the process/],
+    ["machine", "memory", 1, "a", /lost with the process[^]*4\d carts/],
     ["tokens", "clockwise", 1, "b", /You have changed the cluster/],
     ["partitions", "clockwise", 3, "b", /b owner declared down/],
     ["moved", "ring", 0, "c", /You have changed the cluster/],

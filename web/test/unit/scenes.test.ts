@@ -93,3 +93,37 @@ describe("the figure on quorums", () => {
     expect(app.scene.lesson?.sliders.map(({ value }) => value)).toEqual([1, 1, 1]);
   });
 });
+
+describe("the server that fills up", () => {
+  it("has each acknowledged cart in one place, also after a crash", async () => {
+    const app = await resultOf("memory", 1);
+    const { scene, actions } = app;
+    const written = [...new Set(scene.requests.map(({ key }) => key))].sort();
+    const surveyed = scene.lesson?.surveyed;
+    const found = (): string[] => {
+      const { inMemory = [], onDisk = [] } = scene.lesson?.surveyed ?? {};
+      return [...inMemory, ...onDisk].sort();
+    };
+    expect(found()).toEqual(written);
+    expect(surveyed?.inMemory).toContain("cart:42");
+    for (const kind of ["crash", "restart"] as const) {
+      const { nowUs } = scene;
+      actions.lesson({ kind: "poke", fault: { kind, node: 0 } });
+      await until(() => expect(scene.nowUs).toBeGreaterThan(nowUs + 20_000_000));
+      expect(found()).toEqual(written);
+    }
+    expect(scene.lesson?.surveyed).not.toBe(surveyed);
+  });
+
+  it("makes the same run whether it is watched or skipped", async () => {
+    const app = await resultOf("memory", 1);
+    const watched = await app.reproduction();
+    app.actions.lesson({ kind: "again" });
+    await phase(app, /asked/);
+    expect(app.scene.lesson?.surveyed?.onDisk).toEqual([]);
+    app.actions.lesson({ kind: "run" });
+    app.actions.lesson({ kind: "skip" });
+    await phase(app, /answered/);
+    expect((await app.reproduction())?.digest).toBe(watched?.digest);
+  });
+});

@@ -11,6 +11,7 @@ import type { Actions, LessonRun, LessonScene, Scene } from "../scene.ts";
 import type { Beginning } from "../simulated.svelte.ts";
 import { clockwise, copies, quorum, ring, server } from "./beginning.ts";
 import { captionsOf, paced, splitSetup } from "./captions.ts";
+import { memory } from "./memory.ts";
 import { queue, queueMoves } from "./queue.ts";
 import { requestOf } from "./requests.ts";
 import { bloom } from "./storage.ts";
@@ -19,13 +20,16 @@ import { cap, conflict, consistency, failure, gossip, hint, power, promise, repa
 import { KEY, type Lesson, type Move, type Seen, type Slider, type Step } from "./step.ts";
 
 const LESSONS: Readonly<Record<LessonName, Lesson>> = {
-  server, clockwise, ring, copies, quorum, consistency, failure, gossip, hint, repair, cap, conflict, strong, queue, power, bloom, promise,
+  server, memory, clockwise, ring, copies, quorum, consistency, failure, gossip, hint, repair, cap, conflict, strong, queue, power, bloom, promise,
 };
 
 /** By then nodes have met, and clocks are asked less often. */
 const FORMED_US = 2_000_000;
 /** Time goes on for so long after a poke: enough to detect a failure, hand over hints and repair. Then the figure rests again. */
 const AFTERMATH: Move = { ms: 20_000 };
+
+/** A survey is made again after so many moves, and so long after a poke. */
+const SURVEY = { moveCount: 4, afterPoke: { ms: 500 } } as const;
 
 /** The cluster on which lessons are played. */
 export interface World {
@@ -63,6 +67,7 @@ export class Lessons {
   /** A judgement ends a simulation, so a poke goes on from the moment before it. */
   #beforeJudgement: Reproduction | null = null;
   #putCount = 0;
+  #surveyed: LookedUp | null = null;
 
   constructor(world: World, onChange: (open: LessonName | null, done: LessonName | null) => void, setDraft: Actions["setDraft"]) {
     this.#world = world;
@@ -74,6 +79,7 @@ export class Lessons {
   async open(name: LessonName, restingStep?: number): Promise<void> {
     this.#name = name;
     this.#starts = [];
+    this.#surveyed = null;
     this.#onChange(name, null);
     this.#isFigure = restingStep !== undefined;
     await this.#pose(0, true);
@@ -100,19 +106,19 @@ export class Lessons {
     const turn = ++this.#turn;
     // Whoever let time pass has left the moment of the question.
     if (this.#world.shown.events !== this.#starts[this.#step]?.events && !(await this.#goTo(this.#step, turn))) return;
-    const { picture: before, keyPicture: keyBefore, requests, nowUs: sinceUs } = this.#world.shown;
+    const { picture: before, keyPicture: keyBefore, nodePicture: insideBefore, requests, nowUs: sinceUs } = this.#world.shown;
     if (before === null) return;
     const lastBefore = requests.at(-1)?.number ?? 0;
     const numbers = step.moves.filter(({ ask }) => ask !== undefined).flatMap(({ isSetup }, index) => (isSetup === true ? [] : [lastBefore + 1 + index]));
     const { setup, rest } = splitSetup(step.isQuick === true ? step.moves : paced(step.moves));
-    const begun = { before, keyBefore, trail: [], captions: captionsOf(step.moves, sinceUs), requests: numbers, isInSetup: false };
+    const begun = { before, keyBefore, insideBefore, trail: [], captions: captionsOf(step.moves, sinceUs), requests: numbers, isInSetup: false };
     const phase = isSkipped ? "opening" : "running";
     this.#isSkipping = isSkipped;
     this.#show(phase, prediction, { ...begun, isInSetup: setup.length > 0 });
     const isSetUp = setup.length === 0 || (await this.#perform(setup, step.isQuick));
     if (turn !== this.#turn) return;
     this.#show(phase, prediction, begun);
-    const isPlayed = isSetUp && (await this.#perform(rest, step.isQuick));
+    const isPlayed = isSetUp && (await this.#play(rest, step, turn));
     const run = isPlayed ? await this.#watch(step, begun, turn) : null;
     if (turn !== this.#turn) return;
     if (step.isJudged === true) this.#beforeJudgement = await this.#world.reproduction();
@@ -150,7 +156,7 @@ export class Lessons {
   async poke(fault: Fault): Promise<void> {
     if (!(await this.#handOver())) return;
     this.#world.fault(fault);
-    await this.#world.perform(KEY, [AFTERMATH]);
+    await this.#aftermath(KEY, []);
   }
 
   /** The reader writes or reads the key that the figure shows. */
@@ -158,7 +164,7 @@ export class Lessons {
     if (!(await this.#handOver())) return;
     if (this.#name === "queue") return void (await this.#world.perform(KEY, [...queueMoves(this.#world.shown.calls, verb, through), AFTERMATH]));
     const request = requestOf(this.#stepsSoFar, verb, through, verb === "put" ? this.#putCount++ : 0);
-    await this.#world.perform(this.#world.shown.selectedKey ?? KEY, [request, AFTERMATH]);
+    await this.#aftermath(this.#world.shown.selectedKey ?? KEY, [request]);
   }
 
   /** The next step, or the next lesson. */
@@ -214,7 +220,7 @@ export class Lessons {
   #show(phase: LessonScene["phase"], prediction: number | null, run: LessonRun | null = null, result: LessonScene["result"] = null): void {
     const number = LESSON_NAMES.indexOf(this.#name) + 1;
     const { node, parts = [], sliders = [] } = this.#current() ?? {};
-    this.shown = { name: this.#name, number, step: this.#step, steps: this.#lesson.length, isAboutNode: node !== undefined, parts, sliders, isAdjusted: this.#adjusted !== null, run, phase, pokedUs: null, prediction, result };
+    this.shown = { name: this.#name, number, step: this.#step, steps: this.#lesson.length, isAboutNode: node !== undefined, parts, sliders, isAdjusted: this.#adjusted !== null, surveyed: this.#surveyed, run, phase, pokedUs: null, prediction, result };
   }
 
   /** Ends the demonstration and takes its closing sentence back. `false` if there is no cluster to poke. */
@@ -236,6 +242,38 @@ export class Lessons {
     const performed = this.#world.perform(KEY, moves, isQuick);
     if (this.#isSkipping) this.#world.hurry();
     return performed;
+  }
+
+  /** As `#perform`, but with the step's survey in between. The run is the same. */
+  async #play(moves: readonly Move[], { survey, isQuick }: Step, turn: number): Promise<boolean> {
+    if (survey === undefined) return this.#perform(moves, isQuick);
+    const left = [...moves];
+    while (left.length > 0) {
+      if (!(await this.#perform(left.splice(0, this.#isSkipping ? left.length : SURVEY.moveCount), isQuick))) return false;
+      await this.#survey(turn);
+      if (turn !== this.#turn) return false;
+    }
+    return true;
+  }
+
+  /** What the reader has done, and the time in which its consequences show. */
+  async #aftermath(key: string, moves: readonly Move[]): Promise<void> {
+    const turn = this.#turn;
+    if (this.#current()?.survey === undefined) return void (await this.#world.perform(key, [...moves, AFTERMATH]));
+    for (const part of [[...moves, SURVEY.afterPoke], [AFTERMATH]]) {
+      if (turn !== this.#turn || !(await this.#world.perform(key, part))) return;
+      await this.#survey(turn);
+    }
+  }
+
+  /** A stopped node cannot be asked, but its files stay as they were. */
+  async #survey(turn: number): Promise<void> {
+    const { survey, node } = this.#current() ?? {};
+    if (survey === undefined || node === undefined) return;
+    const found = await this.#world.lookUp(node, [...survey]);
+    if (turn !== this.#turn || this.shown === null || this.#world.shown.picture?.nodes[node]?.isRunning !== true) return;
+    this.#surveyed = found;
+    this.shown = { ...this.shown, surveyed: found };
   }
 
   async #pose(index: number, isSkipped = false, adjusted: Step | null = null): Promise<void> {
@@ -273,6 +311,7 @@ export class Lessons {
       }
     }
     this.#world.select(step.key ?? KEY, step.node ?? null);
+    await this.#survey(turn);
     const found = await this.#world.reproduction();
     if (turn !== this.#turn || found === null) return false;
     this.#starts[index] = found;
@@ -294,7 +333,7 @@ export class Lessons {
   }
 
   async #lookUp({ lookUp }: Step, turn: number): Promise<LookedUp | null> {
-    if (lookUp === undefined) return null;
+    if (lookUp === undefined) return this.#surveyed;
     const found = await this.#world.lookUp(lookUp.node, lookUp.keys);
     if (found?.fooledBy == null || turn !== this.#turn) return found;
     this.#world.select(found.fooledBy, lookUp.node);
@@ -308,7 +347,7 @@ export class Lessons {
     return this.#world.shown.verdict !== null;
   }
 
-  #seen({ before, trail }: LessonRun, lastBefore: number, sinceUs: number, lookedUp: LookedUp | null): Seen {
+  #seen({ before, insideBefore, trail }: LessonRun, lastBefore: number, sinceUs: number, lookedUp: LookedUp | null): Seen {
     const { picture, keyPicture: key, nodePicture: inside, requests, verdict, marks } = this.#world.shown;
     return {
       before,
@@ -316,6 +355,7 @@ export class Lessons {
       after: picture ?? before,
       key,
       inside,
+      insideBefore,
       lookedUp,
       requests: requests.filter(({ number }) => number > lastBefore),
       calls: this.#world.shown.calls.filter(({ startedUs }) => startedUs > sinceUs),

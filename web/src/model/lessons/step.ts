@@ -20,7 +20,9 @@ export interface Seen {
   key: KeyPicture | null;
   /** The node that is looked at. */
   inside: NodePicture | null;
-  /** Of the keys that the step looks up. */
+  /** That node at the question. */
+  insideBefore: NodePicture | null;
+  /** Of the keys that the step looks up, or surveys. */
   lookedUp: LookedUp | null;
   /** Those of the demonstration, in order. */
   requests: readonly RequestModel[];
@@ -40,7 +42,7 @@ export type Result = LessonResult;
 /** A figure of a lesson. `view/lesson/Figures.svelte` draws them. */
 export type Part =
   | { kind: "nodes" | "circle" | "tokens" | "probes" | "requests" | "times" | "overlap" | "versions" | "merge" | "verdict" | "queue" }
-  | { kind: "engine" | "flush" | "tables" | "tree" | "moved" | "modulo" | "partitions" | "shares" | "gossip" }
+  | { kind: "engine" | "machine" | "flush" | "tables" | "tree" | "moved" | "modulo" | "partitions" | "shares" | "gossip" }
   | { kind: "filter"; filter: SmallFilter };
 
 type PlainKind = Exclude<Part["kind"], "filter">;
@@ -72,6 +74,8 @@ export interface Step {
   watch?: { every: Move; countMax: number; until(picture: ClusterPicture): boolean };
   /** After the moves, that node is asked how it would read these. The first that fools a filter is selected. */
   lookUp?: { node: number; keys: string[] };
+  /** The figure shows where the step's node keeps each of these keys. They are looked up again and again while it runs. */
+  survey?: readonly string[];
   /** Of the choices, the one that the closing sentence speaks of: if another comes true, it is not said. */
   says?: number;
   /** The run goes on to the end of its script and its judgement. */

@@ -8,6 +8,7 @@
   import Engine from "./figures/Engine.svelte";
   import Filter from "./figures/Filter.svelte";
   import Gossip from "./figures/Gossip.svelte";
+  import Machine from "./figures/Machine.svelte";
   import Merge from "./figures/Merge.svelte";
   import Moved from "./figures/Moved.svelte";
   import NodeSwitch from "./figures/NodeSwitch.svelte";
@@ -61,6 +62,8 @@
       </p>
     {:else if part.kind === "engine" || part.kind === "flush"}
       <Engine withTables={part.kind === "flush"} />
+    {:else if part.kind === "machine"}
+      <Machine surveyed={lesson.surveyed} />
     {:else if part.kind === "queue"}
       <Queue />
     {:else if part.kind === "tables"}
