@@ -407,6 +407,8 @@ describe("on the stage", { timeout: HANG_MS }, () => {
     await act(page, "pause");
     await send(page, { verb: "put", key: "cart", value: "milk", through: 0 });
     await act(page, "selectNode", 1);
+    const { picture, keyPicture } = await sceneOf(page);
+    const plain = [0, 2, 3, 4].find((node) => !picture.owners[keyPicture.partition].includes(node));
     // All that is drawn has the reader's colours: lines against the background, and letters against their discs.
     const seen = await page.evaluate(() => {
       const probe = document.createElement("i");
@@ -420,7 +422,7 @@ describe("on the stage", { timeout: HANG_MS }, () => {
       const node = document.querySelectorAll("[data-stage] svg.pass g > circle + circle");
       const answer = {
         same: canvas === ink,
-        discs: [...node].slice(0, 3).map((circle) => [getComputedStyle(circle).fill, getComputedStyle(circle).stroke]),
+        discs: [...node].map((circle) => [getComputedStyle(circle).fill, getComputedStyle(circle).stroke]),
         canvas,
         ink,
         send: [of(".primary", "backgroundColor"), of(".primary", "color"), of(".primary", "borderTopWidth")],
@@ -431,8 +433,8 @@ describe("on the stage", { timeout: HANG_MS }, () => {
       return answer;
     });
     assert.equal(seen.same, false);
-    assert.deepEqual(seen.discs[0], [seen.canvas, seen.ink], "a plain disc");
-    assert.ok(seen.discs.some(([fill]) => fill === seen.ink), "the selected one is filled");
+    assert.deepEqual(seen.discs[plain], [seen.canvas, seen.ink], "a plain disc");
+    assert.equal(seen.discs[1][0], seen.ink, "the selected one is filled");
     assert.notEqual(seen.send[0], seen.send[1]);
     assert.equal(seen.send[2], "1px");
     assert.deepEqual([seen.on, seen.off], ["underline", "none"]);
