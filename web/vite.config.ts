@@ -3,6 +3,7 @@ import { fileURLToPath } from "node:url";
 import { svelte } from "@sveltejs/vite-plugin-svelte";
 import type { Plugin } from "vite";
 import { defineConfig } from "vitest/config";
+import { withAddresses } from "./addresses.ts";
 
 const path = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 
@@ -36,6 +37,11 @@ function preview(site = ""): Plugin {
   return { name: "preview", transformIndexHtml: (html) => (html.includes("og:title") ? tags.map((attrs) => ({ tag: "meta", attrs, injectTo: "head" })) : html) };
 }
 
+const addresses: Plugin = {
+  name: "addresses",
+  transformIndexHtml: (html) => withAddresses(html, { repository: process.env["KVORUM_REPOSITORY"], manual: process.env["KVORUM_MANUAL"] }),
+};
+
 /** Only a matrix has long tests. Other files would run their short ones again. */
 function unitsWithMatrix(): string[] {
   const files = readdirSync(path("test/unit"), { recursive: true, encoding: "utf8" }).map((name) => `test/unit/${name}`);
@@ -45,7 +51,7 @@ function unitsWithMatrix(): string[] {
 export default defineConfig({
   // Relative, so that the same build works from any folder of a static host and from the server's admin port.
   base: "./",
-  plugins: [svelte(), fontLicence, still, preview(process.env["KVORUM_SITE"])],
+  plugins: [svelte(), fontLicence, still, addresses, preview(process.env["KVORUM_SITE"])],
   resolve: {
     alias: [{ find: /^kvorum$/, replacement: path("./kvorum.js") }],
   },

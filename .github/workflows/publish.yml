@@ -5,6 +5,9 @@ on:
     tags: ["v*"]
 permissions:
   contents: read
+env:
+  # The essay links to it, also in the page that a server carries.
+  KVORUM_REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
 jobs:
   ci:
     uses: ./.github/workflows/ci.yml
@@ -124,6 +127,7 @@ jobs:
       - run: make web
         env:
           KVORUM_SITE: ${{ steps.site.outputs.base_url }}
+          KVORUM_MANUAL: ./manual/
       - run: cargo install --locked mdbook --version 0.5.2
       - run: SOURCE_URL="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME" deploy/book.sh web/dist/manual
       - uses: actions/upload-pages-artifact@v5
