@@ -1,4 +1,7 @@
-/** What the figures of lessons show for the numbers that a reader sets, on the real core. */
+/**
+ * What the figures of lessons show for the numbers that a reader sets, on the
+ * real core.
+ */
 import { Cluster } from "kvorum";
 import { describe, expect, it } from "vitest";
 import { cellsOf } from "../../../wasm/npm/test/matrix.mjs";
@@ -32,29 +35,49 @@ async function resultOf(name: string, step: number): Promise<App> {
 }
 
 /** Moves sliders without waiting in between, as a finger does. */
-async function adjust(app: App, ...moves: [Slider["name"], number][]): Promise<void> {
-  for (const [name, value] of moves) app.actions.lesson({ kind: "adjust", name, value });
+async function adjust(
+  app: App,
+  ...moves: [Slider["name"], number][]
+): Promise<void> {
+  for (const [name, value] of moves)
+    app.actions.lesson({ kind: "adjust", name, value });
   await phase(app, /answered|unexpected/);
   expect(app.scene.lesson?.phase, JSON.stringify(moves)).toBe("answered");
 }
 
 describe("virtual nodes", () => {
-  it.each([1, 16, 128])("lead the walk to the core's owners: %i for each node", async (tokens) => {
-    const cluster = await Cluster.create({ seed: 7, nodes: 7, placement: "ring", tokens, partitions: 512 });
-    cluster.run({ until: 2_000_000 });
-    const picture = cluster.inspect();
-    const walks = picture.owners.map((_, partition) => tokenWalk(picture, partition));
-    const met = walks.map((walk) => walk.filter(({ place }) => place !== null).map(({ node }) => node));
-    expect(met).toEqual(picture.owners);
-    expect(walks.flat().some(({ place }) => place === null)).toBe(tokens > 1);
-    const painted = ownedArcs(picture).flatMap(({ node, from, to }) => Array<number>(to - from).fill(node));
-    expect(painted).toEqual(picture.owners.map(([first]) => first));
-  });
+  it.each([1, 16, 128])(
+    "lead the walk to the core's owners: %i for each node",
+    async (tokens) => {
+      const cluster = await Cluster.create({
+        seed: 7,
+        nodes: 7,
+        placement: "ring",
+        tokens,
+        partitions: 512,
+      });
+      cluster.run({ until: 2_000_000 });
+      const picture = cluster.inspect();
+      const walks = picture.owners.map((_, partition) =>
+        tokenWalk(picture, partition),
+      );
+      const met = walks.map((walk) =>
+        walk.filter(({ place }) => place !== null).map(({ node }) => node),
+      );
+      expect(met).toEqual(picture.owners);
+      expect(walks.flat().some(({ place }) => place === null)).toBe(tokens > 1);
+      const painted = ownedArcs(picture).flatMap(({ node, from, to }) =>
+        Array<number>(to - from).fill(node),
+      );
+      expect(painted).toEqual(picture.owners.map(([first]) => first));
+    },
+  );
 
   it("follow their slider, and are as before when the reader comes back", async () => {
     const app = await resultOf("clockwise", 2);
     const { scene, actions } = app;
-    const tokens = (): number | undefined => scene.picture?.nodes[0]?.tokens?.length;
+    const tokens = (): number | undefined =>
+      scene.picture?.nodes[0]?.tokens?.length;
     const first = tokens();
     await adjust(app, ["tokens", 64], ["tokens", 2]);
     expect([tokens(), scene.lesson?.result?.truth]).toEqual([2, 1]);
@@ -77,9 +100,15 @@ describe("the figure on quorums", () => {
         for (let r = 1; r <= n; r++) {
           await adjust(app, ["n", n], ["w", w], ["r", r]);
           const [, write, read] = app.scene.requests;
-          expect(read?.received?.values, `W ${String(w)}, R ${String(r)}`).toEqual([r + w > n ? "new" : "old"]);
-          // The figure has a column only for owners, so no fallback may have voted.
-          const voters = [write, read].map((one) => one && quorumOf(one).toSorted());
+          expect(
+            read?.received?.values,
+            `W ${String(w)}, R ${String(r)}`,
+          ).toEqual([r + w > n ? "new" : "old"]);
+          // The figure has a column only for owners, so no fallback may have
+          // voted.
+          const voters = [write, read].map(
+            (one) => one && quorumOf(one).toSorted(),
+          );
           const owners = [...Array(n).keys()];
           expect(voters).toEqual([owners.slice(0, w), owners.slice(n - r)]);
         }
@@ -90,7 +119,9 @@ describe("the figure on quorums", () => {
   it("lowers R and W with N", async () => {
     const app = await resultOf("consistency", 1);
     await adjust(app, ["n", 1]);
-    expect(app.scene.lesson?.sliders.map(({ value }) => value)).toEqual([1, 1, 1]);
+    expect(app.scene.lesson?.sliders.map(({ value }) => value)).toEqual([
+      1, 1, 1,
+    ]);
   });
 });
 
@@ -109,7 +140,9 @@ describe("the server that fills up", () => {
     for (const kind of ["crash", "restart"] as const) {
       const { nowUs } = scene;
       actions.lesson({ kind: "poke", fault: { kind, node: 0 } });
-      await until(() => expect(scene.nowUs).toBeGreaterThan(nowUs + 20_000_000));
+      await until(() =>
+        expect(scene.nowUs).toBeGreaterThan(nowUs + 20_000_000),
+      );
       expect(found()).toEqual(written);
     }
     expect(scene.lesson?.surveyed).not.toBe(surveyed);

@@ -2,9 +2,14 @@ import { describe, expect, it } from "vitest";
 import { childrenAround } from "../../src/view/geometry/tree.ts";
 
 function drawn(middle: number, differing: number[]): string {
-  const states = Array.from({ length: 32 }, (_, at) => (differing.includes(at) ? "differs" : "same"));
+  const states = Array.from({ length: 32 }, (_, at) =>
+    differing.includes(at) ? "differs" : "same",
+  );
   return childrenAround(states, middle)
-    .map(({ place, name, differs }) => `${place === 0 ? `(${name})` : name}${differs ? "≠" : ""}`)
+    .map(
+      ({ place, name, differs }) =>
+        `${place === 0 ? `(${name})` : name}${differs ? "≠" : ""}`,
+    )
     .join(" ");
 }
 

@@ -1,10 +1,30 @@
-/** The worst case of a write and a read: their quorums lie at opposite ends of the owners, and share one only if they must. */
-import { A, B, C, D, E, FIVE, type Step, get, isDone, put, quorumOf, show, slow, valueOf, wait } from "./step.ts";
+/**
+ * The worst case of a write and a read: their quorums lie at opposite ends of
+ * the owners, and share one only if they must.
+ */
+import {
+  A,
+  B,
+  C,
+  D,
+  E,
+  FIVE,
+  type Step,
+  get,
+  isDone,
+  put,
+  quorumOf,
+  show,
+  slow,
+  valueOf,
+  wait,
+} from "./step.ts";
 
 /** The owners of the lessons' key, in their order on the ring. */
 const NODES = [A, B, C, D, E];
 
-const upTo = (most: number): number[] => Array.from({ length: most }, (_, index) => index + 1);
+const upTo = (most: number): number[] =>
+  Array.from({ length: most }, (_, index) => index + 1);
 
 export function overlap({ n, r, w }: Record<"n" | "r" | "w", number>): Step {
   const owners = NODES.slice(0, n);
@@ -31,16 +51,31 @@ export function overlap({ n, r, w }: Record<"n" | "r" | "w", number>): Step {
     ],
     adjusted(name, value) {
       const next = { n, r, w, [name]: value };
-      return overlap({ n: next.n, r: Math.min(next.r, next.n), w: Math.min(next.w, next.n) });
+      return overlap({
+        n: next.n,
+        r: Math.min(next.r, next.n),
+        w: Math.min(next.w, next.n),
+      });
     },
     look: ({ requests: [stored, read] }) => {
       const value = valueOf(read);
       if (!isDone(stored) || !isDone(read) || value === null) return null;
-      const both = quorumOf(read).filter((node) => quorumOf(stored).includes(node));
+      const both = quorumOf(read).filter((node) =>
+        quorumOf(stored).includes(node),
+      );
       const isSeen = value === "new";
       // Each closing sentence says that all three go together.
       if (isSeen !== both.length > 0 || isSeen !== r + w > n) return null;
-      return { truth: isSeen ? 1 : 0, facts: { n, r, w, value, both: { nodes: both.toSorted((a, b) => a - b) } } };
+      return {
+        truth: isSeen ? 1 : 0,
+        facts: {
+          n,
+          r,
+          w,
+          value,
+          both: { nodes: both.toSorted((a, b) => a - b) },
+        },
+      };
     },
   };
 }

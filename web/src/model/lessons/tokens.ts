@@ -5,25 +5,43 @@ export interface TokenStop {
   node: number;
   /** From the key's partition to that of the virtual node, in partitions. */
   distance: number;
-  /** Among the key's owners, from 1; `null` if the walk has met this node before. */
+  /**
+   * Among the key's owners, from 1; `null` if the walk has met this node
+   * before.
+   */
   place: number | null;
 }
 
 /** The virtual nodes that the walk meets, up to that of the last owner. */
-export function tokenWalk({ nodes, owners }: ClusterPicture, partition: number): TokenStop[] {
+export function tokenWalk(
+  { nodes, owners }: ClusterPicture,
+  partition: number,
+): TokenStop[] {
   const own = owners[partition] ?? [];
   const stops = nodes.flatMap(({ tokens = [] }, node) =>
-    // A virtual node acts as if it lay at the start of its partition, so those of the key's own come last.
-    tokens.map((at) => ({ node, distance: ((at - partition - 1 + owners.length) % owners.length) + 1 })),
+    // A virtual node acts as if it lay at the start of its partition, so those
+    // of the key's own come last.
+    tokens.map((at) => ({
+      node,
+      distance: ((at - partition - 1 + owners.length) % owners.length) + 1,
+    })),
   );
-  // A picture does not tell the order within one partition, but the order of the owners follows from it.
-  const rankOf = (node: number): number => (own.includes(node) ? own.indexOf(node) : own.length);
-  stops.sort((one, other) => one.distance - other.distance || rankOf(one.node) - rankOf(other.node));
+  // A picture does not tell the order within one partition, but the order of
+  // the owners follows from it.
+  const rankOf = (node: number): number =>
+    own.includes(node) ? own.indexOf(node) : own.length;
+  stops.sort(
+    (one, other) =>
+      one.distance - other.distance || rankOf(one.node) - rankOf(other.node),
+  );
   const met = new Set<number>();
   const walk: TokenStop[] = [];
   for (const stop of stops) {
     if (met.size === own.length) break;
-    walk.push({ ...stop, place: met.has(stop.node) ? null : met.add(stop.node).size });
+    walk.push({
+      ...stop,
+      place: met.has(stop.node) ? null : met.add(stop.node).size,
+    });
   }
   return walk;
 }

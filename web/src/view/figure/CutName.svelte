@@ -1,4 +1,7 @@
-<!-- Where the network is cut in two: a band along the line that the ring draws, and its name. -->
+<!--
+  Where the network is cut in two: a band along the line that the ring draws,
+  and its name.
+-->
 <script lang="ts">
   import { t } from "../../messages/figures.ts";
   import { useScene } from "../context.ts";
@@ -12,8 +15,11 @@
     const [halves, ...others] = halvesOf(scene.picture?.cuts ?? [], count);
     if (halves === undefined || others.length > 0) return null;
     const { one, other } = halves;
-    // A node that is cut off alone stands too near to the line to leave room for a name.
-    const isParted = one.length + other.length === count && Math.min(one.length, other.length) > 1;
+    // A node that is cut off alone stands too near to the line to leave room
+    // for a name.
+    const isParted =
+      one.length + other.length === count &&
+      Math.min(one.length, other.length) > 1;
     return isParted ? cutLine(layout, halves) : null;
   });
 </script>
@@ -28,8 +34,10 @@
     data-cut
     style:font-size="{em}px"
     style:left="{(from.x + to.x) / 2}px"
-    style:top="{(from.y + to.y) / 2}px">{t("poke.cutName")}</b
+    style:top="{(from.y + to.y) / 2}px"
   >
+    {t("poke.cutName")}
+  </b>
 {/if}
 
 <style>

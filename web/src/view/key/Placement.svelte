@@ -1,4 +1,7 @@
-<!-- How a simulated cluster chooses the owners of a key. Another choice starts a new cluster. -->
+<!--
+  How a simulated cluster chooses the owners of a key. Another choice starts a
+  new cluster.
+-->
 <script lang="ts">
   import { t } from "../../messages/index.svelte.ts";
   import type { Placement } from "../../model/scene.ts";
@@ -8,15 +11,23 @@
   const PLACEMENTS = ["ring", "table"] as const;
   const group = $props.id();
   let last: Placement = "ring";
-  /** A cluster that has not formed yet does not tell, and the choice must not flicker meanwhile. */
+  /**
+   * A cluster that has not formed yet does not tell, and the choice must not
+   * flicker meanwhile.
+   */
   const placement = $derived.by(() => {
     const { nodes = [], owners = [] } = scene.picture ?? {};
-    if (owners.length > 0) last = nodes.some(({ tokens }) => tokens?.length) ? "ring" : "table";
+    if (owners.length > 0)
+      last = nodes.some(({ tokens }) => tokens?.length) ? "ring" : "table";
     return last;
   });
 </script>
 
-<section role="group" aria-label={t("placement.label")} data-placement={placement}>
+<section
+  role="group"
+  aria-label={t("placement.label")}
+  data-placement={placement}
+>
   <h2>{t("placement.label")}</h2>
   {#each PLACEMENTS as one (one)}
     <label>

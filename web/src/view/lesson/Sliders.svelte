@@ -6,7 +6,12 @@
 
   let { sliders }: { sliders: readonly Slider[] } = $props();
   const { actions } = useView();
-  const WORDS = { tokens: "setTokens", n: "setN", r: "setR", w: "setW" } as const;
+  const WORDS = {
+    tokens: "setTokens",
+    n: "setN",
+    r: "setR",
+    w: "setW",
+  } as const;
 
   function adjust({ name, stops }: Slider, index: number): void {
     const value = stops[index];

@@ -1,7 +1,14 @@
-<!-- One server with its two limits: which carts are in its memory and which on its disk, and how full each is. -->
+<!--
+  One server with its two limits: which carts are in its memory and which on its
+  disk, and how full each is.
+-->
 <script lang="ts">
   import type { ShardPicture } from "kvorum";
-  import { CART_BYTES, DISK_BYTES, isRefusedForSpace } from "../../../model/lessons/memory.ts";
+  import {
+    CART_BYTES,
+    DISK_BYTES,
+    isRefusedForSpace,
+  } from "../../../model/lessons/memory.ts";
   import { KEY } from "../../../model/lessons/step.ts";
   import type { LessonScene } from "../../../model/scene.ts";
   import { useScene } from "../../context.ts";
@@ -12,22 +19,42 @@
   const isRunning = $derived(scene.picture?.nodes[0]?.isRunning === true);
   let last: ShardPicture | undefined;
   /** A stopped node gives no picture, but its files stay as they were. */
-  const shard = $derived.by(() => (last = scene.nodePicture?.shards[0] ?? last));
-  const { inMemory, onDisk } = $derived(surveyed ?? { inMemory: [], onDisk: [] });
-  const memtable = $derived(shard?.memtable ?? { bytes: 0, bytesMax: 1, frozen: [] });
+  const shard = $derived.by(
+    () => (last = scene.nodePicture?.shards[0] ?? last),
+  );
+  const { inMemory, onDisk } = $derived(
+    surveyed ?? { inMemory: [], onDisk: [] },
+  );
+  const memtable = $derived(
+    shard?.memtable ?? { bytes: 0, bytesMax: 1, frozen: [] },
+  );
   const { bytesMax } = $derived(memtable);
   /** A full memtable stays in memory until the disk has taken it. */
-  const bytes = $derived(memtable.frozen.reduce((sum, one) => sum + one, memtable.bytes));
-  const percent = $derived(isRunning ? Math.min(100, Math.round((100 * bytes) / bytesMax)) : 0);
-  const cartBytes = $derived(onDisk.filter((key) => key !== KEY).length * CART_BYTES);
+  const bytes = $derived(
+    memtable.frozen.reduce((sum, one) => sum + one, memtable.bytes),
+  );
+  const percent = $derived(
+    isRunning ? Math.min(100, Math.round((100 * bytes) / bytesMax)) : 0,
+  );
+  const cartBytes = $derived(
+    onDisk.filter((key) => key !== KEY).length * CART_BYTES,
+  );
   const fileBytes = $derived(shard?.tableBytes ?? 0);
-  /** The survey may be a few writes behind the picture, so a small difference says nothing. */
+  /**
+   * The survey may be a few writes behind the picture, so a small difference
+   * says nothing.
+   */
   const isCompressed = $derived(fileBytes < 0.9 * cartBytes);
   const isFull = $derived(
-    isRefusedForSpace(scene.requests.findLast(({ key, outcome }) => key !== KEY && outcome !== "running")),
+    isRefusedForSpace(
+      scene.requests.findLast(
+        ({ key, outcome }) => key !== KEY && outcome !== "running",
+      ),
+    ),
   );
   const kib = (bytes: number): number => Math.round(bytes / 1_024);
-  const part = (bytes: number): string => `${String((100 * bytes) / DISK_BYTES)}%`;
+  const part = (bytes: number): string =>
+    `${String((100 * bytes) / DISK_BYTES)}%`;
 </script>
 
 <div class={["machine", { stopped: !isRunning }]} data-figure="machine">
@@ -39,28 +66,39 @@
     </div>
     <ul class="named">
       {#each isRunning ? inMemory : [] as key (key)}
-        <li class={{ hot: key === KEY }}>{key === KEY ? w("hotKey", { key }) : key}</li>
+        <li class={{ hot: key === KEY }}>
+          {key === KEY ? w("hotKey", { key }) : key}
+        </li>
       {/each}
       {#if !isRunning}<li class="lost c-down">{w("memoryLost")}</li>{/if}
     </ul>
   </div>
-  <p class="m down" style:visibility={onDisk.length === 0 ? "hidden" : undefined}>↓ {w("coldGoes")}</p>
+  <p
+    class="m down"
+    style:visibility={onDisk.length === 0 ? "hidden" : undefined}
+  >
+    ↓ {w("coldGoes")}
+  </p>
   <div class={["place", { full: isFull }]} data-place="disk">
     <div class="head">
       <b class="b">{w("diskOf", { kib: kib(DISK_BYTES) })}</b>
       <span>{w("cartCount", { count: onDisk.length })}</span>
     </div>
     <div class="carts">
-      {#each onDisk as key (key)}<i class={{ hot: key === KEY }} title={key}></i>{/each}
+      {#each onDisk as key (key)}<i class={{ hot: key === KEY }} title={key}
+        ></i>{/each}
     </div>
     <div class="size">
       <span>{w("asWritten", { kib: kib(cartBytes) })}</span>
-      <span class="track"><span class="written" style:width={part(cartBytes)}></span></span>
+      <span class="track">
+        <span class="written" style:width={part(cartBytes)}></span>
+      </span>
       <span class={{ "b c-owner": isCompressed }}>
         {w(isCompressed ? "compressed" : "inFiles", { kib: kib(fileBytes) })}
       </span>
       <span class="gauge">
-        <span class={{ packed: isCompressed }} style:width={part(fileBytes)}></span>
+        <span class={{ packed: isCompressed }} style:width={part(fileBytes)}
+        ></span>
         {#if isFull}<span class="rest">{w("reserve")}</span>{/if}
       </span>
     </div>

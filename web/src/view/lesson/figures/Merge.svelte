@@ -1,4 +1,7 @@
-<!-- The siblings that a key had at the question, and below them the version that has replaced them. -->
+<!--
+  The siblings that a key had at the question, and below them the version that
+  has replaced them.
+-->
 <script lang="ts">
   import type { KeyPicture } from "kvorum";
   import { useScene } from "../../context.ts";
@@ -10,7 +13,9 @@
   const scene = useScene();
   const siblings = $derived(versionsOf(scene, before));
   const now = $derived(versionsOf(scene, scene.keyPicture));
-  const newer = $derived(now.filter(({ dot }) => !siblings.some((one) => one.dot === dot)));
+  const newer = $derived(
+    now.filter(({ dot }) => !siblings.some((one) => one.dot === dot)),
+  );
   const isMerged = $derived(newer.length > 0 && newer.length === now.length);
 </script>
 

@@ -1,4 +1,7 @@
-<!-- The owners of a key in a row, the quorum of a write above them, and that of a read below. Those in both are marked. -->
+<!--
+  The owners of a key in a row, the quorum of a write above them, and that of a
+  read below. Those in both are marked.
+-->
 <script lang="ts">
   import { quorumOf, valueOf } from "../../../model/lessons/step.ts";
   import type { RequestModel } from "../../../model/scene.ts";
@@ -7,25 +10,40 @@
   import NodeSwitch from "./NodeSwitch.svelte";
   import { toneOf } from "./notes.ts";
 
-  let { requests }: { requests: readonly (RequestModel | undefined)[] } = $props();
+  let { requests }: { requests: readonly (RequestModel | undefined)[] } =
+    $props();
   const scene = useScene();
   const [write, read] = $derived(requests);
-  const owners = $derived(scene.picture?.owners[scene.keyPicture?.partition ?? 0] ?? []);
-  const [stored, answered] = $derived([write ? quorumOf(write) : [], read ? quorumOf(read) : []]);
+  const owners = $derived(
+    scene.picture?.owners[scene.keyPicture?.partition ?? 0] ?? [],
+  );
+  const [stored, answered] = $derived([
+    write ? quorumOf(write) : [],
+    read ? quorumOf(read) : [],
+  ]);
   const received = $derived(valueOf(read));
-  const oldValue = $derived(scene.requests.find(({ verb }) => verb === "put")?.value);
-  /** At the moment of the read. The write reaches the other owners only later. */
-  const heldBy = (node: number) => (stored.includes(node) ? write?.value : oldValue);
+  const oldValue = $derived(
+    scene.requests.find(({ verb }) => verb === "put")?.value,
+  );
+  /**
+   * At the moment of the read. The write reaches the other owners only later.
+   */
+  const heldBy = (node: number) =>
+    stored.includes(node) ? write?.value : oldValue;
   /** The reader's own writes would make those values untrue. */
   const isPoked = $derived(scene.lesson?.phase === "poked");
-  const isInBoth = (node: number): boolean => stored.includes(node) && answered.includes(node);
+  const isInBoth = (node: number): boolean =>
+    stored.includes(node) && answered.includes(node);
 </script>
 
 {#snippet quorum(nodes: readonly number[], word: string, tone: string)}
   <tr>
     {#each owners as node (node)}
       <td class={{ both: isInBoth(node) }}>
-        <div class={["band", { in: nodes.includes(node) }]} style:--colour="var(--{tone})">
+        <div
+          class={["band", { in: nodes.includes(node) }]}
+          style:--colour="var(--{tone})"
+        >
           {nodes.includes(node) ? word : ""}
         </div>
       </td>
@@ -35,7 +53,10 @@
 
 <div class="overlap" data-figure="overlap">
   <p class="b c-conflict">
-    {#if write}{w("writeQuorum", { value: write.value ?? "", quorum: quorumName(scene, "put", write.needed) })}{/if}
+    {#if write}{w("writeQuorum", {
+        value: write.value ?? "",
+        quorum: quorumName(scene, "put", write.needed),
+      })}{/if}
   </p>
   <table>
     <tbody>
@@ -44,7 +65,10 @@
         {#each owners as node (node)}
           <th scope="col" class={{ both: isInBoth(node) }}>
             <NodeSwitch {node} />
-            <span class={`c-${toneOf(scene, heldBy(node))}`} style:visibility={isPoked ? "hidden" : undefined}>
+            <span
+              class={`c-${toneOf(scene, heldBy(node))}`}
+              style:visibility={isPoked ? "hidden" : undefined}
+            >
               “{heldBy(node)}”
             </span>
           </th>
@@ -56,13 +80,22 @@
   <p class="b c-flight">
     {#if read}
       {w("readQuorum", { quorum: quorumName(scene, "get", read.needed) })}
-      {#if received !== null}→ <span class="c-{toneOf(scene, received)}">“{received}”</span>{/if}
+      {#if received !== null}→ <span class="c-{toneOf(scene, received)}">
+          “{received}”
+        </span>{/if}
     {/if}
   </p>
   <p class="rule" data-rule>
     {#if write && read && received !== null}
-      {const numbers = $derived({ n: owners.length, r: read.needed, w: write.needed })}
-      {w(numbers.r + numbers.w > numbers.n ? "mustOverlap" : "mayMiss", numbers)}
+      {const numbers = $derived({
+        n: owners.length,
+        r: read.needed,
+        w: write.needed,
+      })}
+      {w(
+        numbers.r + numbers.w > numbers.n ? "mustOverlap" : "mayMiss",
+        numbers,
+      )}
     {/if}
   </p>
 </div>

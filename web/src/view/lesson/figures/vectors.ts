@@ -11,14 +11,25 @@ export interface Version {
   readonly vector: string;
 }
 
-/** A vector has one count for each node, though the store keeps one for each life of a node. */
+/**
+ * A vector has one count for each node, though the store keeps one for each
+ * life of a node.
+ */
 export function versionsOf(scene: Scene, key: KeyPicture | null): Version[] {
   if (key === null) return [];
-  const names = key.actors.map((actor) => actorName(scene, actor).replace(/\..*/, ""));
+  const names = key.actors.map((actor) =>
+    actorName(scene, actor).replace(/\..*/, ""),
+  );
   return seenBy(key).rows.map(({ sibling: { dot, value }, cells }) => {
     const countOf = (name: string): number =>
-      cells.reduce((sum, { counter }, index) => sum + (names[index] === name ? counter : 0), 0);
-    const counts = [...new Set(names)].map((name) => `${name}: ${String(countOf(name))}`);
+      cells.reduce(
+        (sum, { counter }, index) =>
+          sum + (names[index] === name ? counter : 0),
+        0,
+      );
+    const counts = [...new Set(names)].map(
+      (name) => `${name}: ${String(countOf(name))}`,
+    );
     return { dot, value, vector: `[${counts.join(", ")}]` };
   });
 }
