@@ -45,6 +45,9 @@ export interface World {
   play(): void;
 }
 
+/** A reproduction leads only to its last event. Moves are timed from `atUs`, which may be later. */
+type Start = Reproduction & { atUs: number };
+
 export class Lessons {
   shown = $state.raw<LessonScene | null>(null);
   readonly #world: World;
@@ -56,7 +59,7 @@ export class Lessons {
   /** What stands in for the current step since the reader has moved a slider. */
   #adjusted: Step | null = null;
   /** Where each step begins, as soon as that is known. */
-  #starts: (Reproduction | undefined)[] = [];
+  #starts: (Start | undefined)[] = [];
   /** Counts what was asked for: what was begun for something earlier is dropped. */
   #turn = 0;
   /** The reader has all controls and has done nothing yet: time stands still until they do. */
@@ -134,7 +137,7 @@ export class Lessons {
     if (!isExpected) return;
     const next = this.#lesson[this.#step + 1];
     if (next === undefined) this.#onChange(this.#name, this.#name);
-    else if (next.world === undefined) this.#starts[this.#step + 1] = end ?? undefined;
+    else if (next.world === undefined) this.#starts[this.#step + 1] = end === null ? undefined : { ...end, atUs: this.#world.shown.nowUs };
   }
 
   /** Goes to the end of the setup, or after it to the result. */
@@ -244,13 +247,13 @@ export class Lessons {
     return performed;
   }
 
-  /** As `#perform`, but with the step's survey in between. The run is the same. */
+  /** As `#perform`, but with the step's survey in between. A skipped step is cut alike, because each cut costs a microsecond. */
   async #play(moves: readonly Move[], { survey, isQuick }: Step, turn: number): Promise<boolean> {
     if (survey === undefined) return this.#perform(moves, isQuick);
     const left = [...moves];
     while (left.length > 0) {
-      if (!(await this.#perform(left.splice(0, this.#isSkipping ? left.length : SURVEY.moveCount), isQuick))) return false;
-      await this.#survey(turn);
+      if (!(await this.#perform(left.splice(0, SURVEY.moveCount), isQuick))) return false;
+      if (!this.#isSkipping || left.length === 0) await this.#survey(turn);
       if (turn !== this.#turn) return false;
     }
     return true;
@@ -304,6 +307,7 @@ export class Lessons {
       const link = linkTo(options, script ?? null, start);
       const goal = start === undefined ? { until: FORMED_US } : { events: start.events };
       if (!(await this.#world.begin(link.world, link, { goal, isPlaying: false })) || turn !== this.#turn) return false;
+      if (start !== undefined && (!(await this.#world.run({ until: start.atUs })) || turn !== this.#turn)) return false;
       if (start === undefined && step.prelude !== undefined) {
         const performed = this.#world.perform(KEY, step.prelude);
         this.#world.hurry();
@@ -314,7 +318,7 @@ export class Lessons {
     await this.#survey(turn);
     const found = await this.#world.reproduction();
     if (turn !== this.#turn || found === null) return false;
-    this.#starts[index] = found;
+    this.#starts[index] = { ...found, atUs: shown.nowUs };
     return true;
   }
 
