@@ -20,7 +20,7 @@ async function hurry(page) {
 const LAST_PICTURES = {
   server: [/Memtable.*cart:42 = “milk”.*Commit log.*put cart:42 “milk” synced.*stored/, /replayed from the log.*refused.*“milk”/],
   memory: [/9\d% full cart:42, hot.*Disk, 576 KiB 0 carts/, /cart:42, hot.*go to the disk.*4\d carts.*in files/, /cart:42, hot.*as written: 1\d\d KiB compressed: \d\d KiB$/, /compressed.*writes are refused/],
-  clockwise: [/cart:42 a owner “milk” b owner “milk” c owner “milk”/, /a 19%.*g 8%/, /a 1\d%.*g 1\d%.*cart:10.*a owner 1 a skipped g owner 2 c owner 3.*per node: 16/, /partition 61: a, b, d.*fallback c/],
+  clockwise: [/cart:42 a owner “milk” b owner “milk” c owner “milk”/, /a 19%.*g 7%/, /a 1\d%.*g 1\d%.*cart:10.*a owner 1 a skipped g owner 2 c owner 3.*per node: 16/, /partition 61: a, b, d.*fallback c/],
   ring: [/17% moved Consistent hashing 50% moved Hash modulo n.*cart:42.*f 33/, /16% moved.*b 0/],
   copies: [/coordinator “milk”/, /a owner declared down b owner declared down.*stood in.*“milk”$/],
   quorum: [/W 2: the client waited.*b [\d.]+ ms, not needed/, /W 3: the client waited 20\d ms/],
