@@ -92,7 +92,7 @@ describe("virtual nodes", () => {
 });
 
 describe("the figure on quorums", () => {
-  it.each(cellsOf({ short: [3], long: [1, 2, 4, 5] }))(
+  it.each(cellsOf({ short: [3, 5], long: [1, 2, 4] }))(
     "misses the write exactly if R + W is at most N: %i",
     async (n: number) => {
       const app = await resultOf("consistency", 1);

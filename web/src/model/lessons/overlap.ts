@@ -23,6 +23,12 @@ import {
 /** The owners of the lessons' key, in their order on the ring. */
 const NODES = [A, B, C, D, E];
 
+/**
+ * A read asks R owners first, and one more after each 20 ms without an answer.
+ * It must come round to the last ones before a slow one answers.
+ */
+const LATE_MS = { write: 300, read: 100 } as const;
+
 const upTo = (most: number): number[] =>
   Array.from({ length: most }, (_, index) => index + 1);
 
@@ -35,13 +41,13 @@ export function overlap({ n, r, w }: Record<"n" | "r" | "w", number>): Step {
     prelude: [put(0, A, "old", n), wait(200)],
     says: 1,
     moves: [
-      ...lateForWrite.map((node) => slow(0, node, 100)),
+      ...lateForWrite.map((node) => slow(0, node, LATE_MS.write)),
       put(0, A, "new", w),
       wait(10),
       ...lateForWrite.map((node) => slow(0, node, 0)),
-      ...lateForRead.map((node) => slow(0, node, 20)),
+      ...lateForRead.map((node) => slow(0, node, LATE_MS.read)),
       get(0, owners.at(-1) ?? A, r),
-      wait(300),
+      wait(1_000),
       ...lateForRead.map((node) => slow(0, node, 0)),
     ],
     sliders: [
