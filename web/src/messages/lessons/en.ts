@@ -357,7 +357,7 @@ export const words: LessonWords = {
           ask: "Who notices that b lacks the last write?",
           choices: ["Nobody", "A reader", "The owners"],
           during: "Time passes. The owners compare their trees.",
-          close: "b has “{value}”, though nobody read it. Owners compare their trees from the root down and send only what differs: that is anti-entropy. The roots are equal again.",
+          close: "b has “{value}”, though nobody read it. Owners compare their trees from the root down and send only what differs: that is anti-entropy.",
         },
       ],
     },

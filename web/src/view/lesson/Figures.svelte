@@ -103,7 +103,7 @@
   }
   /* A stopped node has no tree. Its room stays, so that the ring keeps its size. */
   .tree {
-    min-height: 190px;
+    min-height: 164px;
     width: min(100%, 480px);
     align-self: center;
   }

@@ -34,7 +34,7 @@
     Math.min(pitch, Math.max(PITCH_MIN, 0.55 * pitch)),
   );
   /** From one level to the next. */
-  const drop = $derived(width > 400 ? 58 : 50);
+  const drop = $derived(width > 400 ? 58 : 46);
   const differs = $derived(tree.root !== tree.otherRoot);
   const [own, other] = $derived([
     nameIn(scene, node),
