@@ -59,6 +59,7 @@
   input {
     width: 100%;
     height: 28px;
+    outline-offset: -2px;
     accent-color: var(--ink);
     cursor: pointer;
   }
