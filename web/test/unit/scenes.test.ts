@@ -160,3 +160,17 @@ describe("the server that fills up", () => {
     expect((await app.reproduction())?.digest).toBe(watched?.digest);
   });
 });
+
+describe("the merge of two carts", () => {
+  it("is the one put that carries the context of a read", async () => {
+    const app = await resultOf("conflict", 1);
+    const lines = (await app.reproduction())?.script.split("\n") ?? [];
+    const puts = lines.filter((line) => line.includes(" put "));
+    expect(puts.map((line) => line.includes("seen="))).toEqual([
+      false,
+      false,
+      false,
+      true,
+    ]);
+  });
+});
