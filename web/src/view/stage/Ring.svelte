@@ -42,7 +42,8 @@
     key === null
       ? null
       : walkLayout(layout, {
-          key,
+          // The arrows inside lead to the fallbacks, so their stops stay with those of the owners.
+          key: isClockwise ? { ...key, walk: key.walk.map((step) => ({ ...step, partition: key.partition })) } : key,
           partitionCount: partitions,
           nodes: points,
           isDown: (node) => isDown(scene.picture?.nodes[node]?.state),
