@@ -175,7 +175,7 @@ export const words: LessonWords = {
           ask: "Where is the newest cart:42 in the end?",
           choices: ["On the disk", "In memory"],
           during: "More carts come, and cart:42 keeps changing.",
-          close: "{cold} cold carts are only on the disk now. Each write brings the hot one back into memory, where it is read fastest.",
+          close: "The disk has {cold} cold carts now. Each write brings the hot one back into memory, where it is read fastest.",
           more: "A real server also caches keys that are only read often.",
         },
         {
@@ -183,14 +183,14 @@ export const words: LessonWords = {
           ask: "How much room do the files take then?",
           choices: ["More", "Less"],
           during: "More carts come, and the files are merged.",
-          close: "The files shrank from {before} to {after} KiB, though they now hold {cold} carts. Compression has made room.",
+          close: "The files had {before} KiB in the last step. Now they hold {cold} carts in only {after} KiB. Compression has made room.",
         },
         {
           say: "The shop keeps growing, and the carts keep coming.",
           ask: "Can this go on for ever?",
           choices: ["Yes", "No"],
           during: "More and more carts come.",
-          close: "At {carts} carts the disk is full, and new ones are refused. A larger disk would only put that off.",
+          close: "With {carts} carts in memory and on the disk, the disk is full, and new ones are refused. A larger disk would only put that off.",
           more: "The next lessons share the keys among several servers.",
         },
       ],
@@ -203,7 +203,7 @@ export const words: LessonWords = {
           close: "From cart:42 the way leads to {nodes}. Each of them has a copy now.",
         },
         {
-          say: "Two more nodes have joined, wherever the hashes of their names fell. Each node is the first owner of the arc in front of it.",
+          say: "Two more nodes have joined, wherever the hashes of their names fell. Each node is the first owner of the arc that ends at its dot.",
           ask: "Does each node get about a seventh?",
           choices: ["Yes", "No"],
           during: "The arcs are measured.",
@@ -397,7 +397,7 @@ export const words: LessonWords = {
           say: "Only a client knows how to merge two carts. It reads both siblings, and writes one cart with all their items. The write carries the vectors that the client has read.",
           ask: "How many versions does the next reader get?",
           choices: ["One", "Two", "Three"],
-          close: "Only “{value}”. Its vector is behind neither sibling in any place, so it has seen both and replaces them. No item was lost.",
+          close: "Only “{value}”. Its vector covers those of both siblings, so it has seen both and replaces them. No item was lost.",
         },
         {
           say: "The same cut under the rule “last write wins”: only the value with the latest timestamp is kept.",
