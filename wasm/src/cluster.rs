@@ -125,7 +125,8 @@ impl Cluster {
         keeps_events: bool,
     ) -> Result<Cluster, Fault> {
         let profile = Profile::named(profile).ok_or_else(|| {
-            let names: Vec<&str> = Profile::ALL.iter().map(|known| known.name).collect();
+            let names: Vec<&str> =
+                Profile::ALL.iter().filter_map(|known| Some(Profile::named(known.name)?.name)).collect();
             Fault::invalid(format!("`profile` must be one of {}, not \"{profile}\"", names.join(", ")))
         })?;
         let (options, drawn) = profile.draw(seed);

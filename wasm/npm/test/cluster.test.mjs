@@ -33,7 +33,7 @@ const RUNS = {
   long: [
     ...[0n, 8n, 41n, 18446744073709551615n].map((seed) => ({ seed })),
     ...[2n, 3n, 5n, 7n].map((seed) => ({ seed, profile: "queues" })),
-    ...["many-pages", "late-trees", "collecting", "leaving", "strong", "filling", "clocks", "away", "old-folders", "lost-disks", "slow", "folders", "caches", "bug-scenes", "pipelines", "large", "stalls", "moves", "damage", "backups", "cluster", "sharding"].map((profile) => ({ seed: 1n, profile })),
+    ...["many-pages", "late-trees", "collecting", "leaving", "strong", "filling", "clocks", "away", "old-folders", "lost-disks", "slow", "folders", "caches", "bug-scenes", "pipelines", "large", "stalls", "moves", "damage", "cluster"].map((profile) => ({ seed: 1n, profile })),
   ],
 };
 
@@ -65,6 +65,10 @@ matrix(RUNS, ({ seed, profile = "default" }) => `seed ${seed} of the profile ${p
 
 test("a profile must be known, and goes with no option of a calm cluster", async () => {
   await assert.rejects(Cluster.create({ seed: 1, profile: "queue" }), fails("INVALID_ARGUMENT", /one of default, .*queues.*not "queue"/));
+  for (const profile of ["backups", "sharding"]) {
+    await assert.rejects(Cluster.create({ seed: 1, profile }), fails("INVALID_ARGUMENT", /damage, cluster, not/));
+  }
+  await assert.rejects(Cluster.create({ seed: 1, script: "at 1s shard 0" }), /shard/);
   await assert.rejects(Cluster.create({ seed: 1, profile: 1 }), fails("INVALID_ARGUMENT", /`profile` must be text/));
   await assert.rejects(Cluster.create({ seed: 1, profile: "queues", nodes: 3 }), fails("INVALID_ARGUMENT", /leave out `nodes`/));
 });

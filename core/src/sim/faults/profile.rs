@@ -6,7 +6,7 @@ use super::nemesis::{default_script, with_ring, with_turns};
 use super::size::wait_for_forming;
 use crate::sim::checkers::Check;
 use crate::sim::options::Options;
-use crate::sim::script::{NODE_COUNT_MAX, Script};
+use crate::sim::script::{HAS_SERVER_PROFILES, NODE_COUNT_MAX, Script};
 use alloc::{format, string::String};
 
 /// The main checkers of an available keyspace.
@@ -164,9 +164,11 @@ impl Profile {
         Profile { name, summary, source: Source::Hazard(hazard) }
     }
 
-    /// The profile of that name.
+    /// The profile of that name, if this build has it.
     pub fn named(name: &str) -> Option<Profile> {
-        Profile::ALL.iter().copied().find(|profile| profile.name == name)
+        let is_built =
+            |it: &Profile| HAS_SERVER_PROFILES || !matches!(it.source, Source::Backups | Source::Sharding);
+        Profile::ALL.iter().copied().filter(is_built).find(|profile| profile.name == name)
     }
 
     /// Returns the checkers that its runs are made for. A soak fails if one of them has judged nothing.
@@ -241,9 +243,10 @@ impl Profile {
             Source::Options(options, _) => (options(seed), None),
             Source::Hazard(hazard) => (hazard.options(seed), Some(hazard)),
             Source::Queues => (Options::queues(seed), Hazard::of_queues(seed)),
-            Source::Backups => (super::backups::options(seed), None),
+            Source::Backups if HAS_SERVER_PROFILES => (super::backups::options(seed), None),
             Source::Cluster => (super::cluster::options(seed), None),
-            Source::Sharding => (super::sharding::options(seed), None),
+            Source::Sharding if HAS_SERVER_PROFILES => (super::sharding::options(seed), None),
+            Source::Backups | Source::Sharding => unreachable!("this build names no such profile"),
             Source::BugScenes => (options_for(bug_of(seed), seed), None),
         }
     }
@@ -251,9 +254,13 @@ impl Profile {
     fn script(&self, options: &Options, hazard: Option<Hazard>) -> Script {
         let script = match (self.source, hazard) {
             (Source::BugScenes, _) => script_for(bug_of(options.seed), options),
-            (Source::Backups, _) => return with_ring(options, super::backups::script(options)),
+            (Source::Backups, _) if HAS_SERVER_PROFILES => {
+                return with_ring(options, super::backups::script(options));
+            }
             (Source::Cluster, _) => return with_ring(options, super::cluster::script(options)),
-            (Source::Sharding, _) => return with_ring(options, super::sharding::script(options)),
+            (Source::Sharding, _) if HAS_SERVER_PROFILES => {
+                return with_ring(options, super::sharding::script(options));
+            }
             (_, Some(hazard)) => hazard.script(options),
             (_, None) => return with_ring(options, default_script(options)),
         };

@@ -6,6 +6,9 @@ use crate::message::Protocols;
 use crate::ring::TOKEN_COUNT_MAX;
 use core::fmt;
 
+/// Whether this build simulates backups and sharding. The npm package offers neither, and its module has a limit on its size.
+pub(crate) const HAS_SERVER_PROFILES: bool = !cfg!(target_family = "wasm");
+
 /// The number that stands for the release before in [`Strain::Protocol`]. Released scripts say 5 for that, and 6
 /// for the present build, so these do not follow the protocols.
 pub(crate) const RELEASE_BEFORE: u16 = 5;
@@ -165,12 +168,18 @@ impl Strain {
             ("damage", [node]) => Strain::Damage(parse_node(node)?),
             ("cluster-port", [node]) => Strain::ClusterPort(parse_node(node)?),
             ("moved", []) => Strain::Moved,
-            ("shard", [number]) => Strain::Shard(parse_bounded(number, KEYSPACE_COUNT_MAX - 1)?),
-            ("rehearse", [number]) => Strain::Rehearse(parse_bounded(number, KEYSPACE_COUNT_MAX - 1)?),
-            ("cancel", [number]) => Strain::Cancel(parse_bounded(number, KEYSPACE_COUNT_MAX - 1)?),
+            ("shard", [number]) if HAS_SERVER_PROFILES => {
+                Strain::Shard(parse_bounded(number, KEYSPACE_COUNT_MAX - 1)?)
+            }
+            ("rehearse", [number]) if HAS_SERVER_PROFILES => {
+                Strain::Rehearse(parse_bounded(number, KEYSPACE_COUNT_MAX - 1)?)
+            }
+            ("cancel", [number]) if HAS_SERVER_PROFILES => {
+                Strain::Cancel(parse_bounded(number, KEYSPACE_COUNT_MAX - 1)?)
+            }
             ("lag", [node, ms]) => Strain::NodeLag(parse_node(node)?, parse_bounded(ms, SLOW_MS_MAX)?),
-            ("collections", []) => Strain::Collections,
-            ("backups", []) => Strain::Backups,
+            ("collections", []) if HAS_SERVER_PROFILES => Strain::Collections,
+            ("backups", []) if HAS_SERVER_PROFILES => Strain::Backups,
             ("patient", []) => Strain::Patient,
             ("listen", []) => Strain::Listen,
             ("single", []) => Strain::Single,

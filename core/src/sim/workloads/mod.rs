@@ -38,7 +38,7 @@ use crate::data::{Feed, Reply};
 use crate::ring::Mode;
 use crate::sim::cluster::{Audits, Timer, WorkloadId};
 use crate::sim::options::Options;
-use crate::sim::script::{Action, NodeIndex, Script};
+use crate::sim::script::{Action, HAS_SERVER_PROFILES, NodeIndex, Script};
 use alloc::{boxed::Box, string::String, vec::Vec};
 use backups::Backups;
 use bank::Banks;
@@ -125,10 +125,10 @@ impl Workloads {
             (is_strong && options.has_queues).then(|| boxed(Workers::new(seed))),
             Some(boxed(Steady::new(seed))),
             Pipelines::of(options, script).map(boxed),
-            Backups::of(options, script).map(boxed),
+            if HAS_SERVER_PROFILES { Backups::of(options, script).map(boxed) } else { None },
             KeyOrder::of(options, script).map(boxed),
-            Collections::of(options, script).map(boxed),
-            Operator::of(options, script).map(boxed),
+            if HAS_SERVER_PROFILES { Collections::of(options, script).map(boxed) } else { None },
+            if HAS_SERVER_PROFILES { Operator::of(options, script).map(boxed) } else { None },
         ];
         Workloads {
             keys: KeyClients::new(options, script),

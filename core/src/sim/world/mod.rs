@@ -40,7 +40,7 @@ use crate::ring::ClusterView;
 use crate::sim::checkers::{Checkers, Counts, Findings, History};
 use crate::sim::cluster::{Arrival, Cluster, DiskCall, Event, WorkloadId, failure};
 use crate::sim::options::Options;
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, HAS_SERVER_PROFILES, NodeIndex, Script, Strain};
 use crate::sim::verdict::{Checker, Violation};
 use crate::sim::workloads::{Context, Teller, Workload, Workloads, sender_of};
 use alloc::sync::Arc;
@@ -415,7 +415,7 @@ impl World {
         }
         self.collect(at);
         self.checkers.after_turn(&self.cluster, &mut self.findings, at);
-        if let Some(sharding) = &mut self.checkers.sharding {
+        if HAS_SERVER_PROFILES && let Some(sharding) = &mut self.checkers.sharding {
             sharding.after_turn(&mut self.cluster, &mut self.findings, at);
         }
         if let Some(reason) = end {
