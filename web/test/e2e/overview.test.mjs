@@ -187,7 +187,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await appears(page, "no-quorum");
     await page.locator("[data-health=notServing]").waitFor();
     await page.locator("[data-member=n2]", { hasText: /n2\s*(down|suspect, no answer)(\s*–){9}/ }).waitFor();
-    await page.locator("[data-member=n1] [data-can-stop]", { hasText: /^no: (\d+) of \1 partitions would be refused; the voters would lose/ }).waitFor();
+    await page.locator("[data-member=n1] [data-can-stop]", { hasText: /^no: ([\d,]+) of \1 partitions would be refused; the voters would lose/ }).waitFor();
     await page.locator("[data-missing]", { hasText: /already: n2.+n3\./ }).waitFor();
     await nodes[0].stop();
     await page.locator("[data-failure=silent]").waitFor();
