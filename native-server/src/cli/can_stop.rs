@@ -2,7 +2,7 @@
 
 use super::client::Client;
 use super::exit::{NOT_DONE, complain, say};
-use super::follow::OLDER;
+use super::follow::known;
 use super::options::AdminOptions;
 use crate::api::can_stop::{CanStop, Missing, Stop};
 use crate::api::percent::percent_encode;
@@ -45,7 +45,7 @@ fn ask(CanStopOptions { names, admin }: &CanStopOptions) -> Result<CanStop, Stri
     let pairs: Vec<String> =
         names.iter().map(|name| format!("name={}", percent_encode(name.as_bytes()))).collect();
     let answer = Client::new(admin).get(&format!("/can-stop?{}", pairs.join("&")))?;
-    if answer.status == 404 && answer.code().is_none() { Err(OLDER.into()) } else { answer.read() }
+    known(answer)?.read()
 }
 
 fn described(CanStop { partition_count, voter_count, missing, .. }: &CanStop, stop: &Stop) -> String {

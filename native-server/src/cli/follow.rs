@@ -24,6 +24,14 @@ const WITNESS_MAX: Duration = Duration::from_secs(4);
 /// For a node that lacks the route of a change.
 pub(super) const OLDER: &str = "the node runs an older version of kvorum that does not support this command";
 
+/// Fails with [`OLDER`] if the node lacks the route.
+pub(super) fn known(answer: Answer) -> Result<Answer, String> {
+    if answer.status == 404 && answer.code().is_none() {
+        return Err(OLDER.into());
+    }
+    Ok(answer)
+}
+
 /// How a member has left.
 #[derive(Clone, Copy)]
 pub(super) enum End {

@@ -3,7 +3,7 @@
 
 use super::client::{Answer, Client};
 use super::exit::{complain, say};
-use super::follow::{OLDER, Witnesses};
+use super::follow::{OLDER, Witnesses, known};
 use super::options::AdminOptions;
 use super::shard::{self, ShardOptions};
 use super::status::{columns, stage_of};
@@ -189,10 +189,7 @@ fn change(path: &str, settings: &Settings, admin: &AdminOptions) -> Result<Strin
         path += &format!("&evict={evict}");
     }
     let witnesses = Witnesses::of(admin, "")?;
-    let answer = witnesses.ask(|client| client.get(&path))?;
-    if answer.status == 404 && answer.code().is_none() {
-        return Err(OLDER.into());
-    }
+    let answer = known(witnesses.ask(|client| client.get(&path))?)?;
     // What is in the way and passes is said, and waited for.
     if answer.status != 503 {
         let plan: Plan = answer.read()?;

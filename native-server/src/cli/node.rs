@@ -5,7 +5,7 @@ use super::can_stop::{self, CanStopOptions};
 use super::client::{Answer, Client};
 use super::confirmation::{AskOptions, ask_operator};
 use super::exit::{complain, say};
-use super::follow::{End, Halt, LOOK_EVERY, OLDER, Witnesses};
+use super::follow::{End, Halt, LOOK_EVERY, Witnesses, known};
 use super::options::AdminOptions;
 use super::status::columns;
 use crate::api::percent::percent_encode;
@@ -177,13 +177,6 @@ fn plan(witnesses: &Witnesses, path: &str, is_change: bool) -> Result<Plan, Stri
         std::thread::sleep(LOOK_EVERY);
     };
     known(answer)?.read()
-}
-
-fn known(answer: Answer) -> Result<Answer, String> {
-    if answer.status == 404 && answer.code().is_none() {
-        return Err(OLDER.into());
-    }
-    Ok(answer)
 }
 
 impl Change<'_> {
