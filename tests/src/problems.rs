@@ -33,7 +33,12 @@ pub fn wait_no_problems(node: &Node) {
 
 /// The node's `/status`, as JSON.
 pub fn status(node: &Node) -> Value {
-    serde_json::from_slice(&http::get(node.admin, "/status").unwrap().body).unwrap()
+    get(node, "/status")
+}
+
+/// The answer of a route of its admin port, as JSON.
+pub fn get(node: &Node, path: &str) -> Value {
+    serde_json::from_slice(&http::get(node.admin, path).unwrap().body).unwrap()
 }
 
 /// Waits until `asked` sees the member of that name as down.

@@ -4,19 +4,15 @@ use kvorum_tests::cluster::{Cluster, REDIS_MODE};
 use kvorum_tests::command_line::{done, node_command};
 use kvorum_tests::conversation::{ask, client, pipeline};
 
+use kvorum_tests::dataset;
 use kvorum_tests::node::{Node, PATIENCE};
-use kvorum_tests::problems::wait_down;
+use kvorum_tests::problems::{get, wait_down};
 use kvorum_tests::wait::{until, until_true};
-use kvorum_tests::{dataset, http};
 use rustix::process::Signal;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 const PARTITION_COUNT: usize = 64;
-
-fn get(node: &Node, path: &str) -> Value {
-    serde_json::from_slice(&http::get(node.admin, path).unwrap().body).unwrap()
-}
 
 /// A key of each partition of a database, by the number of the partition.
 fn keys_of(node: &Node, database: &str) -> BTreeMap<u64, String> {

@@ -7,7 +7,7 @@ use kvorum_tests::conversation::{
     ask, ask_until_done, blocked, client, converse, info, line_of, next, pipeline, play,
 };
 use kvorum_tests::node::{Node, PATIENCE, complaint};
-use kvorum_tests::problems::{status, wait_no_problems, wait_problem};
+use kvorum_tests::problems::{get, status, wait_no_problems, wait_problem};
 use kvorum_tests::resp::Client;
 use kvorum_tests::wait::{until, until_true};
 use kvorum_tests::{caches, dataset, http};
@@ -33,10 +33,6 @@ fn shard(node: &Node, words: &str, exit_status: i32) -> String {
 #[track_caller]
 fn assert_says(said: &str, parts: &[&str]) {
     parts.iter().for_each(|part| assert!(said.contains(part), "`{part}` is missing in:\n{said}"));
-}
-
-fn get(node: &Node, path: &str) -> Value {
-    serde_json::from_slice(&http::get(node.admin, path).unwrap().body).unwrap()
 }
 
 fn stage(node: &Node) -> Value {

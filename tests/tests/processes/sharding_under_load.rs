@@ -13,13 +13,14 @@ use kvorum_tests::conversation::{ask, shown};
 use kvorum_tests::dataset::{self, bytes_of};
 use kvorum_tests::import::import;
 use kvorum_tests::node::{Node, PATIENCE};
+use kvorum_tests::problems::get;
 use kvorum_tests::programs::{optional_program, root};
 use kvorum_tests::redis::Redis;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::{until_sparing, until_true};
-use kvorum_tests::{http, say, short_or_long};
+use kvorum_tests::{say, short_or_long};
 use serde::Deserialize;
-use serde_json::Value;
+
 use std::io::{BufRead, BufReader, Lines};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -487,10 +488,6 @@ enum Stage {
     Copying,
     Paused,
     Sharded,
-}
-
-fn get(node: &Node, path: &str) -> Value {
-    serde_json::from_slice(&http::get(node.admin, path).unwrap().body).unwrap()
 }
 
 fn stage_at(node: &Node) -> Stage {
