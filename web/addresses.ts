@@ -1,6 +1,6 @@
 /**
- * Where the manual and the source are on the web. Only whoever publishes the
- * page knows that.
+ * The URLs of the manual and the source. The build takes them from environment
+ * variables, because they depend on where the page is published.
  */
 
 export interface Addresses {
