@@ -10,17 +10,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const PURGE_EVERY: Duration = Duration::from_millis(250);
 
 fn main() -> ExitCode {
-    set_up_allocator();
+    start_purging();
     kvorum_server::admin::set_page(kvorum_embed::page!());
     kvorum_server::cli::main()
-}
-
-/// Keeps the process from holding memory that it does not use.
-fn set_up_allocator() {
-    // With huge pages a small node takes twice the memory, and is not measurably faster. If this fails, that is all that happens.
-    #[cfg(target_os = "linux")]
-    let _ = rustix::thread::disable_transparent_huge_pages(true);
-    start_purging();
 }
 
 /// Gives free memory back to the system. By itself, mimalloc does so only while more is freed, so a node that falls quiet after
