@@ -3,6 +3,8 @@
 //! After a start, requests and messages wait here for a moment, until the control plane has compared the data folder with
 //! what the other members know of it (`control/recovery/folder_check.rs`). A folder that is an old copy serves nothing.
 
+mod parting;
+
 use super::client::{Op, Presence, Refusal, Request, RequestId, Since};
 use super::context::Context;
 use crate::base::{MemberId, Micros, Now, PartitionId};
@@ -11,6 +13,7 @@ use crate::ring::{ClusterView, Folder};
 use crate::value::{Available, Call, Effect, Expiry};
 use crate::version::APART;
 use alloc::vec::Vec;
+use parting::Parting;
 
 /// Most requests, and most messages, that wait for the check of the folder.
 const WAITING_COUNT_MAX: usize = 4_096;
@@ -26,22 +29,19 @@ pub struct Gate {
     filters_peers: bool,
     /// There are partitions that it does not serve.
     filters_requests: bool,
-    /// This node leaves its cluster and owns nothing any more: soon nobody will hear it.
-    is_parting: bool,
+    parting: Parting,
 }
 
 impl Gate {
     /// Follows a view. Returns whether the shard may act on it.
-    pub fn on_view(&mut self, view: &ClusterView) -> bool {
+    pub fn on_view(&mut self, now: Micros, view: &ClusterView) -> bool {
         let is_trusted = view.folder == Folder::Current;
         self.is_checking = view.folder == Folder::Unchecked;
         self.filters_peers = !is_trusted || !view.unchecked.is_empty();
         self.filters_requests =
             !is_trusted || !view.extension.at_risk.is_empty() || !view.extension.merging.is_empty();
         if !self.is_checking {
-            let is_leaving = view.topology.member(view.me).is_some_and(|member| member.leaving);
-            self.is_parting =
-                is_leaving && !(0..view.topology.partition_count()).any(|p| view.owns(PartitionId(p)));
+            self.parting.on_view(now, view);
         }
         !self.is_checking
     }
@@ -98,7 +98,7 @@ impl Gate {
             check_clock(cx, request, ahead_ms)?;
         }
         let Some(view) = cx.try_view() else { return Err(STARTING) };
-        if self.is_parting {
+        if self.parting.refuses(cx.now().mono) {
             return Err(Refusal::TryAgain("the node leaves its cluster: ask another one"));
         }
         if view.topology.keyspace(request.keyspace).is_none() {

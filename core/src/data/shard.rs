@@ -235,7 +235,7 @@ impl Shard {
         }
     }
     fn on_view(&mut self, view: Arc<ClusterView>) {
-        if !self.gate.on_view(&view) {
+        if !self.gate.on_view(self.cx.now().mono, &view) {
             return;
         }
         let old = self.cx.set_view(view);

@@ -126,6 +126,12 @@ impl SlotMap {
         master.is_redirected.then(|| &self.nodes[usize::from(master.node)])
     }
 
+    /// Whether it serves slots of other masters, because it cannot send clients there.
+    pub(crate) fn serves_foreign_slots(&self) -> bool {
+        let is_foreign = |master: &Master| self.nodes[usize::from(master.node)].member != self.me;
+        self.masters.iter().any(|master| !master.is_redirected && is_foreign(master))
+    }
+
     /// Whether this node is about to leave the cluster, and redirects all slots.
     pub fn is_drained(&self) -> bool {
         self.is_drained

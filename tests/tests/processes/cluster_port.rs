@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::net::{TcpListener, TcpStream};
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 const KEY_COUNT: usize = 300;
 
@@ -295,6 +295,30 @@ fn a_drained_node_goes_on_redirecting_on_a_quiet_machine() {
     assert!(client.is_closed() && TcpStream::connect(cluster_address(&cluster[3]).unwrap()).is_err());
     assert!(TcpStream::connect(cluster[3].admin).is_ok(), "it has kept silent sockets until its end");
     until_true(PATIENCE, "the node ends", || cluster[3].exit_status().is_some());
+}
+
+/// It races the end of the node, which comes five seconds after the last command.
+#[test]
+fn clients_that_stay_with_a_drained_node_are_served_or_redirected_on_a_quiet_machine() {
+    let cluster = start_with_cluster_ports(4, &[]);
+    let write = |(key, mut client): (String, Client)| {
+        let mut redirected_at = None;
+        while redirected_at.is_none_or(|at: Instant| at.elapsed() < Duration::from_secs(8)) {
+            let reply = ask(&mut client, &format!("SET {key} v"));
+            if reply != Reply::ok() {
+                assert!(reply.error().starts_with("MOVED"), "{}", shown(&reply));
+                redirected_at.get_or_insert_with(Instant::now);
+                std::thread::sleep(Duration::from_millis(1));
+            }
+        }
+    };
+    let writers: Vec<_> = own_keys(&cluster[3]).take(16).map(|key| (key, master(&cluster[3]))).collect();
+    let _drain = Following::start(&cluster[0], &["drain", "n4", "--yes"]);
+    std::thread::scope(|scope| {
+        for writer in writers {
+            scope.spawn(|| write(writer));
+        }
+    });
 }
 
 #[test]

@@ -5,12 +5,13 @@
 //!
 //! The threads run before the node has read its data. Until [`Mail::Start`] they serve only clients.
 //!
-//! `listeners` accepts connections, `control_driver` drives the control plane on thread 0, and `failover` sends the clients
-//! of the Sentinel port to other nodes.
+//! `listeners` accepts connections, `control_driver` drives the control plane on thread 0, `failover` sends the clients
+//! of the Sentinel port to other nodes, and `redirecting` says when a node that has left the cluster may stop.
 
 mod control_driver;
 mod failover;
 mod listeners;
+mod redirecting;
 
 pub use listeners::Listeners;
 
@@ -31,6 +32,7 @@ use kvorum_core::message::PeerMessage;
 use kvorum_core::node::Wanted;
 use mio::event::Event;
 use mio::{Events, Poll};
+use redirecting::Redirecting;
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -38,8 +40,6 @@ use std::time::Duration;
 
 /// How long requests in flight may take to end when the node stops.
 const STOP_TIMEOUT: Micros = Micros::from_secs(2);
-/// How long a node that has left the cluster goes on redirecting, so that clients of Redis Cluster renew their maps.
-const REDIRECT_TIME: Micros = Micros::from_secs(5);
 /// How long a connection that has not logged in keeps its place, and how often that is checked.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
 const LOGIN_CHECK_EVERY: Micros = Micros::from_secs(1);
@@ -74,7 +74,7 @@ pub struct DataThread<'a> {
     /// When the rate of commands is next sampled, on thread 0.
     sample_at: Micros,
     login_check_at: Micros,
-    redirecting_since: Option<Micros>,
+    redirecting: Option<Redirecting>,
     stopping_since: Option<Micros>,
     /// It counts in `Shared::done_thread_count`.
     is_done: bool,
@@ -122,7 +122,7 @@ impl<'a> DataThread<'a> {
             mails: Vec::new(),
             sample_at: Micros(0),
             login_check_at: Micros(0),
-            redirecting_since: None,
+            redirecting: None,
             stopping_since: None,
             is_done: false,
         }
@@ -241,7 +241,9 @@ impl<'a> DataThread<'a> {
             session.cluster.is_none() || session.subscriptions().is_some() || session.tracking.is_some()
         });
         self.route_task_events();
-        if self.cx.now.mono >= *self.redirecting_since.get_or_insert(self.cx.now.mono) + REDIRECT_TIME {
+        let now = self.cx.now.mono;
+        if self.redirecting.get_or_insert(Redirecting::new(now)).is_over(now, self.cx.shared.command_count())
+        {
             self.cx.shared.stop(Stage::Stopping);
         }
     }
@@ -493,7 +495,7 @@ impl<'a> DataThread<'a> {
                     }
                     self.clients.stop_reading();
                     // No process follows a node that has left, and a client with an old map must not wait for one.
-                    if self.redirecting_since.is_some() {
+                    if self.redirecting.is_some() {
                         self.listeners = Listeners::default();
                         self.clients.close_if(&mut self.cx, |_| true);
                         self.route_task_events();
