@@ -126,9 +126,16 @@ impl Shard {
     ) {
         self.cx.prefetch_inputs(done, rest, key_of);
     }
+
+    /// The size of the row cache.
+    pub fn row_bytes(&self) -> u64 {
+        self.cx.store.row_bytes()
+    }
+
     /// Gives `cache` the room that filters and indexes need, and the trees theirs: see [`lsm::Db::share_memory`].
-    pub fn share_memory(&mut self, cache: &mut BlockCache) {
-        self.cx.store.share_memory(cache);
+    /// The driver has room for `row_bytes_max` of rows.
+    pub fn share_memory(&mut self, cache: &mut BlockCache, row_bytes_max: u64) {
+        self.cx.store.share_memory(cache, row_bytes_max);
     }
 
     /// How many bytes a second clients should write, as a [`super::Throttle`] counts them, so that this shard and the other

@@ -124,6 +124,8 @@ pub struct Db {
     version: Arc<Version>,
     /// Bytes that rows have given up for the block cache, and for the engine's owner.
     given_bytes: u64,
+    /// Bytes that rows give up at least, because the driver lacks them.
+    lacking_bytes: u64,
     upkeep: Upkeep,
     reserve: Reserve,
     /// Bytes of removals that were taken within the reserve since the last compaction of all levels was asked for.
@@ -177,6 +179,7 @@ impl Db {
             log: Log::new(options.segment_bytes(), last, ready, segments),
             version: Arc::new(state.version.clone()),
             given_bytes: 0,
+            lacking_bytes: 0,
             upkeep: Upkeep::new(options.clone(), state, place, ready, trash_logs),
             options,
             reserve: Reserve::NONE,
@@ -242,8 +245,7 @@ impl Db {
             self.active.store_annotations(ticket);
         }
         if bytes.len() >= LARGE_BYTES || self.active.rows().is_lent() {
-            let unplanned = self.unplanned_bytes() + self.given_bytes;
-            self.active.with_rows(|rows| rows.lend(unplanned, 2 * bytes.len() as u64));
+            self.shrink_rows(2 * bytes.len() as u64);
         }
         if self.active.bytes() >= u64::from(self.options.memtable_bytes) {
             self.freeze();
@@ -395,14 +397,32 @@ impl Db {
     pub fn share_memory(&mut self, cache: &mut BlockCache) {
         self.share_memory_with_owner(cache, 0);
     }
-    /// The same, and rows give up to a quarter of their memory for what the engine's owner holds.
+    /// The same, and rows give up to a quarter of their memory for their own index and for what the engine's owner holds.
     pub(crate) fn share_memory_with_owner(&mut self, cache: &mut BlockCache, owner_bytes: u64) {
         let wanted = self.version.tables().map(|table| table.index_bytes()).sum();
-        let owners = owner_bytes.min(self.options.row_bytes / 4);
-        self.given_bytes = owners + cache.borrow_for(wanted, self.options.row_bytes / 8 * 5);
-        let unplanned = self.unplanned_bytes() + self.given_bytes;
-        self.active.with_rows(|rows| rows.lend(unplanned, EVICTED_BYTES));
+        let beside_rows = (self.active.rows().index_bytes() + owner_bytes).min(self.options.row_bytes / 4);
+        self.given_bytes = beside_rows + cache.borrow_for(wanted, self.options.row_bytes / 8 * 5);
+        self.shrink_rows(EVICTED_BYTES);
     }
+
+    /// Bytes of the rows and their index.
+    pub(crate) fn row_bytes(&self) -> u64 {
+        self.active.rows().bytes()
+    }
+
+    /// From the next [`Db::share_memory`] on, rows and their index shrink to so many bytes, but not below a quarter of their memory.
+    pub(crate) fn limit_rows(&mut self, bytes_max: u64) {
+        let whole = self.options.row_bytes + self.active.rows().index_bytes();
+        self.lacking_bytes = whole.saturating_sub(bytes_max).min(self.options.row_bytes / 4 * 3);
+    }
+
+    /// Lowers the limit of the rows by what others need now, and evicts about `work_bytes` of them at most.
+    #[inline]
+    fn shrink_rows(&mut self, work_bytes: u64) {
+        let lent = (self.unplanned_bytes() + self.given_bytes).max(self.lacking_bytes);
+        self.active.with_rows(|rows| rows.lend(lent, work_bytes));
+    }
+
     /// Memory that rows give up: for memtables beyond the two that are planned for, and for the copies of large values that
     /// are on their way.
     fn unplanned_bytes(&self) -> u64 {
@@ -786,7 +806,7 @@ impl Db {
         let Counts { flushes, compactions, failed_jobs } = self.upkeep.counts();
         let mut stats = Stats {
             memtable_bytes: self.unflushed_bytes(),
-            row_bytes: self.active.rows().bytes(),
+            row_bytes: self.row_bytes(),
             frozen: self.frozen.len() as u32,
             log_bytes: self.log.bytes(),
             flushes,

@@ -184,7 +184,11 @@ impl Rows {
     }
     /// Bytes of its chunks and its index.
     pub(super) fn bytes(&self) -> u64 {
-        self.bytes + self.index.bytes()
+        self.bytes + self.index_bytes()
+    }
+
+    pub(super) fn index_bytes(&self) -> u64 {
+        self.index.bytes()
     }
     /// The newest value of `key`, if there is a row of it.
     #[inline]
@@ -387,11 +391,12 @@ impl Rows {
             self.chunks.len() as u32 - 1
         });
         let chunk = &mut self.chunks[number as usize];
-        // The memory of the chunk that made room serves again, where it is about as large.
-        chunk.bytes.resize(bytes, 0);
-        if chunk.bytes.capacity() > bytes + bytes / 2 {
-            chunk.bytes.shrink_to_fit();
+        // The memory of the chunk that made room serves again only if it has the same size. Spare capacity is in no budget.
+        let capacity = if is_single { bytes } else { self.chunk_bytes };
+        if chunk.bytes.capacity() != capacity {
+            chunk.bytes = Vec::with_capacity(capacity);
         }
+        chunk.bytes.resize(bytes, 0);
         (chunk.slot_bytes, chunk.used, chunk.reads) = (slot_bytes, 0, 0);
         for slot in 0..slots {
             chunk.slot_mut(slot)[4..8].copy_from_slice(&FREE.to_le_bytes());

@@ -56,7 +56,7 @@ mod thread;
 
 pub use node::{
     AdminCallReceiver, BOUNDS_US, Caller, Calls, ControlStart, DiskWorkers, Events, Family, Histogram,
-    LISTENING, Mail, Mailbox, Port, READING, Readers, ShardDriver, ShardInbox, ShardMail, ShardTables,
-    Shared, SharedShard, Stage, ThreadCounters, WAKER, why_unready,
+    LISTENING, Mail, Mailbox, Port, READING, Readers, RowLimit, ShardDriver, ShardInbox, ShardMail,
+    ShardTables, Shared, SharedShard, Stage, ThreadCounters, WAKER, why_unready,
 };
 pub use thread::{DataThread, Listeners, Stopped};

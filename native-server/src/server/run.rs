@@ -21,7 +21,7 @@ use crate::host::tuning::Tuning;
 use crate::host::unusable::Unusable;
 use crate::reactor::{
     ControlStart, DataThread, DiskWorkers, LISTENING, Listeners, Mail, Mailbox, Port, READING, Readers,
-    ShardDriver, ShardInbox, ShardMail, ShardTables, Shared, SharedShard, Stage, Stopped, WAKER,
+    RowLimit, ShardDriver, ShardInbox, ShardMail, ShardTables, Shared, SharedShard, Stage, Stopped, WAKER,
 };
 use crate::shared::access::Access;
 use crate::shared::budget::Budget;
@@ -479,9 +479,19 @@ fn open_shards(
         let workers = DiskWorkers::start(usize::from(index), &disk, &inbox, shared.sync_times.clone())
             .map_err(no_thread)?;
         let (tables, readers) = (ShardTables::new(usize::from(index), tables, cache), readers.clone());
-        let published_at = Micros(0);
+        let (published_at, row_limit) = (Micros(0), RowLimit::new(shared.settings.memory_bytes, shard_count));
         let (is_traced, notices) = Default::default();
-        let driver = ShardDriver { shard, disk, tables, readers, workers, is_traced, published_at, notices };
+        let driver = ShardDriver {
+            shard,
+            disk,
+            tables,
+            readers,
+            workers,
+            is_traced,
+            published_at,
+            notices,
+            row_limit,
+        };
         shards.push(SharedShard::new(driver, inbox));
     }
     data.note_whole()?;

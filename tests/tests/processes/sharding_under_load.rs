@@ -32,8 +32,8 @@ use std::time::{Duration, Instant};
 const NODE_COUNT: usize = 5;
 const COPY_COUNT: f64 = 3.0;
 const MEMORY_MIB: u64 = 256;
-/// What `docs/reference/settings.md` promises for that `--memory`: it, half of it for clients, and 30 MiB.
-const PEAK_MIB_MAX: u64 = MEMORY_MIB + MEMORY_MIB / 2 + 30;
+/// The buffers of clients come on top of `--memory`. Those of this test need a quarter of their budget at most.
+const PEAK_MIB_MAX: u64 = MEMORY_MIB + MEMORY_MIB / 8;
 const WRITER_COUNT: u64 = 16;
 /// A writer goes through so many kinds of writes in turn. Its longest pipeline has each of them once.
 const KIND_COUNT: u64 = 25;

@@ -90,7 +90,13 @@ impl Store {
     pub fn close(&mut self, storage: &mut dyn Storage, cache: &mut BlockCache) -> bool {
         self.db.close(storage, cache)
     }
-    pub fn share_memory(&mut self, cache: &mut BlockCache) {
+
+    pub fn row_bytes(&self) -> u64 {
+        self.db.row_bytes()
+    }
+
+    pub fn share_memory(&mut self, cache: &mut BlockCache, row_bytes_max: u64) {
+        self.db.limit_rows(row_bytes_max);
         self.db.share_memory_with_owner(cache, self.trees.all().map(|(.., tree)| tree.bytes()).sum());
     }
     pub fn set_listened(&mut self, is_listened: bool) {

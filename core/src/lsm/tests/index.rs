@@ -117,3 +117,26 @@ fn rows_give_up_memory_for_memtables_that_wait_for_their_flush() {
 
     assert!(behind + 50_000 < before.min(after), "{before}, {behind} and {after} bytes of rows");
 }
+
+#[test]
+fn rows_give_up_memory_for_their_index_and_for_what_the_driver_lacks() {
+    let options = Options { row_bytes: 400 << 10, memtable_bytes: 64 << 10, ..Options::default() };
+    let (mut rig, _) = Rig::open(MemoryDisk::new(), &options).expect("an empty disk opens");
+    for key in 0..10_000u32 {
+        let mut batch = Batch::new();
+        batch.put(&key.to_be_bytes(), &[7; 60], false);
+        rig.db.write(&batch).expect("it takes writes");
+        rig.write_log(false);
+        rig.work();
+    }
+    assert!(rig.db.stats().row_bytes > options.row_bytes);
+
+    // At the end they keep their quarter, and their index of 64 KiB.
+    for (limit_kib, expected_kib) in [(1_000, 400), (250, 250), (0, 164)] {
+        rig.db.limit_rows(limit_kib << 10);
+        rig.db.share_memory(&mut BlockCache::lending(1 << 20));
+
+        let row_kib = rig.db.stats().row_bytes >> 10;
+        assert!((expected_kib - 30..=expected_kib).contains(&row_kib), "{row_kib} KiB of {limit_kib}");
+    }
+}

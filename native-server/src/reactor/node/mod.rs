@@ -42,7 +42,7 @@ pub use mailbox::{AdminCallReceiver, Caller, Calls, ControlStart, Mail, Mailbox}
 pub use notices::{JoinNotices, ThreadNotices, log_notice, refused_by_cluster};
 pub use readiness::{has_majority, why_unavailable, why_unready};
 pub use shard::{
-    DiskWorkers, Query, Read, Readers, ShardDriver, ShardInbox, ShardMail, ShardTables, SharedShard,
+    DiskWorkers, Query, Read, Readers, RowLimit, ShardDriver, ShardInbox, ShardMail, ShardTables, SharedShard,
 };
 pub use shared::{Events, LISTENING, READING, Shared, Stage};
 pub use stats::{Family, Stats, ThreadCounters, Timing};

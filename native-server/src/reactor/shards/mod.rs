@@ -17,6 +17,7 @@ use super::context::Context;
 use super::node::{
     COUNTED_BYTES, Job, Mail, Query, Read, ShardDriver, ShardMail, SharedShard, Waiter, thread_of, waiter_of,
 };
+use crate::command::process::resident_bytes;
 use crate::command::reply_bytes;
 use crate::shared::feed::event_classes;
 use crate::shared::recipient::Address;
@@ -306,7 +307,9 @@ fn publish(cx: &Context<'_>, index: usize, shard: &SharedShard, driver: &mut Sha
     if driver.published_at + PUBLISH_EVERY <= now {
         driver.published_at = now;
         driver.disk.close_removed();
-        driver.shard.share_memory(&mut driver.tables.cache());
+        let process_bytes = resident_bytes().saturating_sub(cx.shared.settings.budget.usage().bytes as u64);
+        let row_bytes_max = driver.row_limit.on_measured(now, process_bytes, driver.shard.row_bytes());
+        driver.shard.share_memory(&mut driver.tables.cache(), row_bytes_max);
         let counters = driver.shard.gauged();
         let refusing = driver.shard.refuses_writes();
         driver.notices.crowded(now, counters.crowded_puts);

@@ -4,6 +4,7 @@
 use super::disk_workers::DiskWorkers;
 use super::inbox::ShardInbox;
 use super::readers::Readers;
+use super::row_limit::RowLimit;
 use super::tables::ShardTables;
 use crate::host::disk::Disk;
 use crate::reactor::node::notices::ShardNotices;
@@ -31,6 +32,8 @@ pub struct ShardDriver {
     pub published_at: Micros,
     /// What the log was told about it.
     pub notices: ShardNotices,
+    /// What the process leaves for its row cache.
+    pub row_limit: RowLimit,
 }
 
 /// A shard between threads.
