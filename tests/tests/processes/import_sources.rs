@@ -1,5 +1,6 @@
 //! `kvorum import redis://…` finds the keys of every kind of source, or says that it has not.
 
+use kvorum_tests::clocks::faketime;
 use kvorum_tests::cluster::{Cluster, REDIS_MODE};
 use kvorum_tests::conversation::{client, converse, play};
 use kvorum_tests::import::{FLAGS, Follower, import};
@@ -125,8 +126,10 @@ fn certificates_that_only_openssl_accepts_work_when_they_are_given() {
         openssl req -new -key key -out request -subj /CN=127.0.0.1
         echo keyUsage=digitalSignature >extensions
         sign='openssl x509 -req -in request -CA ca -CAkey key'
-        $sign -out v1; $sign -extfile extensions -out nameless; faketime 2020-01-01 $sign -out expired";
+        $sign -out v1; $sign -extfile extensions -out nameless";
     run("sh", &["-ec", &format!("cd {folder}\n{make}")]);
+    let sign_long_ago = "2020-01-01 openssl x509 -req -in request -CA ca -CAkey key -out expired";
+    faketime(&sign_long_ago.split(' ').collect::<Vec<_>>(), cluster.root());
     let [key, ca, other, v1, nameless, expired] =
         ["key", "ca", "other", "v1", "nameless", "expired"].map(|file| format!("{folder}/{file}"));
     for protocol in ["TLSv1.2", "TLSv1.3"] {

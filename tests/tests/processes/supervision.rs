@@ -1,5 +1,6 @@
 //! What systemd, a container runtime and a log collector get from a node. `make dist-check` tests the packages themselves.
 
+use kvorum_tests::clocks::faketime;
 use kvorum_tests::node::{Node, PATIENCE, binary, complaint, kvorum};
 use kvorum_tests::programs::{root, run};
 use kvorum_tests::wait::until;
@@ -103,7 +104,7 @@ fn only_what_no_restart_repairs_ends_with_status_2() {
     run(binary(), &["cert", "ca", "--certs", &ca]);
     for (made, out) in [("+2d", &early), ("-2d", &late), ("+0d", &broken)] {
         let command = ["cert", "node", "localhost", "--days", "1", "--certs", &ca, "--out", out];
-        run("faketime", &[&["-f", made, binary().to_str().unwrap()], &command[..]].concat());
+        faketime(&[&["-f", made, binary().to_str().unwrap()], &command[..]].concat(), folder.path());
     }
     let (missing, nonsense) = (path("not-mounted"), path("broken/node.key"));
     std::fs::write(&nonsense, "two\nlines").unwrap();

@@ -30,6 +30,17 @@ function redis(...words) {
   return execFileSync("redis-cli", ["-p", nodes[0].listen.split(":")[1], ...words], { encoding: "utf8" });
 }
 
+/** faketime fails if a killed process has left a semaphore with its process number, so it is tried again under another. */
+function faketimeLibrary() {
+  try {
+    const words = ["-m", "-f", "+0", "printenv", "LD_PRELOAD"];
+    return execFileSync("faketime", words, { encoding: "utf8" }).trim();
+  } catch (error) {
+    if (!String(error.stderr).includes("_open: File exists")) throw error;
+    return faketimeLibrary();
+  }
+}
+
 async function visit(path, options = {}) {
   const origin = `http://${nodes[0].admin}`;
   const tab = await tabOf(stand.browser, { ...options, before: (page) => Promise.all([withPatience(page), withDist(page, origin)]) });
@@ -203,7 +214,7 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
       const file = join(folder, "clock");
       const shift = (text) => writeFile(`${file}.next`, text).then(() => rename(`${file}.next`, file));
       await shift("+0\n");
-      const library = execFileSync("faketime", ["-m", "-f", "+0", "printenv", "LD_PRELOAD"], { encoding: "utf8" }).trim();
+      const library = faketimeLibrary();
       await nodes[2].stop();
       nodes[2].start({ LD_PRELOAD: library, FAKETIME_TIMESTAMP_FILE: file, FAKETIME_NO_CACHE: "1", FAKETIME_DONT_FAKE_MONOTONIC: "1" });
       await nodes[2].knowsAll(3);
