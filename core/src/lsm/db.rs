@@ -122,9 +122,9 @@ pub struct Db {
     log: Log,
     /// What the manifest names: the tables that reads ask.
     version: Arc<Version>,
-    /// Bytes that rows have given up for the block cache, and for the engine's owner.
+    /// Bytes that rows have given up for the block cache, for their own index, and for the engine's owner.
     given_bytes: u64,
-    /// Bytes that rows give up at least, because the driver lacks them.
+    /// The least that rows give up to stay within [`Db::limit_rows`].
     lacking_bytes: u64,
     upkeep: Upkeep,
     reserve: Reserve,
@@ -410,7 +410,7 @@ impl Db {
         self.active.rows().bytes()
     }
 
-    /// From the next [`Db::share_memory`] on, rows and their index shrink to so many bytes, but not below a quarter of their memory.
+    /// Limits the rows and their index, but not below a quarter of their memory. [`Db::share_memory`] evicts the excess.
     pub(crate) fn limit_rows(&mut self, bytes_max: u64) {
         let whole = self.options.row_bytes + self.active.rows().index_bytes();
         self.lacking_bytes = whole.saturating_sub(bytes_max).min(self.options.row_bytes / 4 * 3);

@@ -1,12 +1,13 @@
 //! When a node that leaves its cluster stops taking requests.
 //!
-//! Once it owns nothing, nobody will hear it for long, so it refuses what might be left in doubt. But some clients of Redis
-//! Cluster give up on `-TRYAGAIN`. So a node with a port for them serves until it can redirect every slot.
+//! A draining node is removed soon after it has handed over its last partition, and requests in flight then have an unknown
+//! outcome. So it refuses new requests with `-TRYAGAIN`. Some Redis Cluster clients time out before they retry that, so a
+//! node with a cluster port keeps serving until it can redirect every slot.
 
 use crate::base::{Micros, PartitionId};
 use crate::ring::ClusterView;
 
-/// How long a command that was not redirected may take to reach its shard. It can wait for a sync of the one before it.
+/// How long an accepted command may take to reach its shard. In a pipeline it can wait for the previous command's sync.
 const IN_TRANSIT: Micros = Micros::from_millis(50);
 
 /// See the module.

@@ -6,7 +6,7 @@ use kvorum_core::base::Micros;
 
 /// Clients are taken to have moved on after so long without a command.
 const QUIET_TIME: Micros = Micros::from_secs(5);
-/// Glide renews its map only every 15 to 18 seconds, and mends single slots in between.
+/// Glide can use an outdated map for over 20 seconds, and updates only single slots meanwhile.
 const TIME_MAX: Micros = Micros::from_secs(30);
 
 /// See the module.

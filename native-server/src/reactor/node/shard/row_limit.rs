@@ -1,7 +1,7 @@
 //! Keeps the process within `--memory`, by limiting the row cache to what all other memory leaves.
 //!
-//! The plan of `server/run.rs` cannot know how much the allocator loses between blocks. That depends on the sizes of the
-//! values and grows under long streams of writes, so it is measured.
+//! The budget in `server/run.rs` cannot predict heap fragmentation. That depends on the sizes of the values and grows under
+//! sustained writes, so the node measures its resident memory.
 
 use kvorum_core::base::Micros;
 
@@ -10,15 +10,15 @@ const MEMORY_BYTES_MIN: u64 = 256 << 20;
 /// This part of the memory, and at least so many bytes, stay free for what is allocated faster than rows are evicted.
 const HEADROOM_PART: u64 = 16;
 const HEADROOM_BYTES_MIN: u64 = 32 << 20;
-/// A peak is forgotten at the rate of the whole memory in this time. It has to outlast the filling of a memtable.
+/// A remembered peak decays by `bytes_max` in this time, so that it outlasts the filling of a memtable.
 const FORGETTING_TIME: Micros = Micros::from_secs(1_000);
 
-/// The limit of one shard. Each answers for an equal part of the process.
+/// The limit of one shard, which is charged an equal share of the process's memory.
 pub struct RowLimit {
-    /// What its part may take.
+    /// The most that its share may take.
     bytes_max: u64,
     shard_count: u64,
-    /// The recent peak of its part without its rows.
+    /// The recent peak of its share without its rows.
     other_bytes: u64,
     measured_at: Micros,
 }
