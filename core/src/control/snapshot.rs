@@ -2,6 +2,7 @@
 
 use super::consensus::decided::Current;
 use super::detection::detector::Detector;
+use super::detection::silence_max;
 use super::detection::suspicions::Suspected;
 use crate::base::{Epoch, MemberId, Micros};
 use crate::ring::{Liveness, Member, PartitionState};
@@ -38,6 +39,15 @@ pub struct Snapshot {
     pub releasing_count: u32,
     /// Why this node does not take part any more.
     pub refused: Option<String>,
+}
+
+impl Snapshot {
+    /// Returns the members that have not answered this node itself for too long. They are up all the same while others reach them.
+    pub fn unheard(&self, uptime: Micros) -> impl Iterator<Item = &MemberSnapshot> {
+        let silence_max_ms = silence_max(self.members.len()).as_millis();
+        let others = self.members.iter().filter(|member| Some(member.id) != self.me);
+        others.filter(move |member| member.heard_ms_ago.unwrap_or(uptime.as_millis()) > silence_max_ms)
+    }
 }
 
 /// One member as this node sees it.

@@ -10,6 +10,8 @@ pub struct CanStop {
     pub voter_count: u8,
     /// The members that count as stopped already.
     pub missing: Vec<Missing>,
+    /// Pairs of other members that do not hear each other. Both count as stopped, unless one of them is.
+    pub broken_links: Vec<[String; 2]>,
     /// One for the members that were named, or else one for each member.
     pub stops: Vec<Stop>,
 }

@@ -48,9 +48,16 @@ fn ask(CanStopOptions { names, admin }: &CanStopOptions) -> Result<CanStop, Stri
     known(answer)?.read()
 }
 
-fn described(CanStop { partition_count, voter_count, missing, .. }: &CanStop, stop: &Stop) -> String {
+fn described(
+    CanStop { partition_count, voter_count, missing, broken_links, .. }: &CanStop,
+    stop: &Stop,
+) -> String {
     let mut lines: Vec<String> =
         missing.iter().map(|Missing { name, why }| format!("{name} counts as missing: {why}")).collect();
+    let left = broken_links.iter().filter(|ends| !ends.iter().any(|end| stop.names.contains(end)));
+    lines.extend(
+        left.map(|[one, other]| format!("{one} and {other} count as missing: they do not hear each other")),
+    );
     let databases: Vec<String> = stop.refusing_databases.iter().map(u8::to_string).collect();
     let place = match &databases[..] {
         [] => String::new(),

@@ -38,6 +38,15 @@ impl Host {
     pub fn cut(&self) {
         run("ip", &["link", "set", &self.cable, "nomaster"]);
     }
+
+    /// Adds or deletes a route on which nothing reaches `other`. All other hosts still reach both.
+    pub fn set_blackhole(&self, other: &Host, is_on: bool) {
+        self.namespace.run(
+            "ip",
+            &["route", if is_on { "add" } else { "del" }, "blackhole", &other.address.to_string()],
+        );
+    }
+
     /// Packets arrive again.
     pub fn mend(&self) {
         run("ip", &["link", "set", &self.cable, "master", BRIDGE]);

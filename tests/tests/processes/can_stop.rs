@@ -43,7 +43,9 @@ fn forecast(asked: &Node, missing: &[&str], name: &str) -> Value {
     until(PATIENCE, "the other members are ready", || {
         answer = get(asked, &format!("/can-stop?name={name}"));
         let names = answer["missing"].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap());
-        if names.eq(missing.iter().copied()) { Ok(()) } else { Err(answer.to_string()) }
+        let is_settled =
+            names.eq(missing.iter().copied()) && answer["broken_links"] == Value::Array(Vec::new());
+        if is_settled { Ok(()) } else { Err(answer.to_string()) }
     });
     answer["stops"][0].take()
 }

@@ -8,7 +8,7 @@ use kvorum_tests::programs::run;
 use kvorum_tests::say;
 use kvorum_tests::wait::until;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
 
 const PASSWORD: &str = "three hosts";
 
@@ -51,12 +51,17 @@ impl Machine {
             if reply == expected { Ok(()) } else { Err(reply) }
         });
     }
+
+    /// Runs a command of the binary against this node.
+    fn command(&self, words: &[&str]) -> Output {
+        let mut command = Command::new(&self.node.binary);
+        command.args(words).args(["--admin", &self.node.admin.to_string()]);
+        command.args(["--certs", &self.certs, "--password-file", &self.password_file]).output().unwrap()
+    }
+
     /// `Ok` if this node sees three members that are up and hold the same data.
     fn sees_agreement(&self) -> Result<(), String> {
-        let mut command = Command::new(&self.node.binary);
-        command.args(["status", "--json", "--admin", &self.node.admin.to_string()]);
-        let output =
-            command.args(["--certs", &self.certs, "--password-file", &self.password_file]).output().unwrap();
+        let output = self.command(&["status", "--json"]);
         let status: Status = serde_json::from_slice(&output.stdout).map_err(|_| complaint(&output))?;
         if status.nodes.iter().filter(|node| node.state == "up").count() < 3 || status.moving > 0 {
             return Err(format!("{:?}, {} moving", status.nodes, status.moving));
@@ -65,22 +70,28 @@ impl Machine {
     }
 }
 
+fn form_cluster(folder: &Path, hosts: &[Host]) -> [Machine; 3] {
+    std::fs::write(folder.join("password"), PASSWORD).unwrap();
+    run(binary(), &["cert", "ca", "--certs", folder.join("ca").to_str().unwrap()]);
+    let [mut n1, mut n2, mut n3] =
+        [0, 1, 2].map(|index| Machine::new(folder, &format!("n{}", index + 1), &hosts[index]));
+    n1.node.spawn(&["--bootstrap"]);
+    for machine in [&mut n2, &mut n3] {
+        machine.node.spawn(&["--join", &n1.node.peer.to_string()]);
+    }
+    until(3 * PATIENCE, "the cluster forms", || {
+        [&n1, &n2, &n3].into_iter().try_for_each(Machine::sees_agreement)
+    });
+    [n1, n2, n3]
+}
+
 #[test]
 fn nodes_with_tls_survive_a_cut() {
     in_own_network("three_hosts::nodes_with_tls_survive_a_cut", |network| {
         let folder = tempfile::tempdir().unwrap();
-        let folder = folder.path();
-        std::fs::write(folder.join("password"), PASSWORD).unwrap();
-        run(binary(), &["cert", "ca", "--certs", folder.join("ca").to_str().unwrap()]);
         let hosts = hosts(network, 3);
-        let [mut n1, mut n2, mut n3] =
-            [0, 1, 2].map(|index| Machine::new(folder, &format!("n{}", index + 1), &hosts[index]));
-        n1.node.spawn(&["--bootstrap"]);
-        for machine in [&mut n2, &mut n3] {
-            machine.node.spawn(&["--join", &n1.node.peer.to_string()]);
-        }
+        let [n1, n2, n3] = form_cluster(folder.path(), &hosts);
         let all_agree = || [&n1, &n2, &n3].into_iter().try_for_each(Machine::sees_agreement);
-        until(3 * PATIENCE, "the cluster forms", all_agree);
         // Database 0 is available, database 1 is strong.
         for database in ["0", "1"] {
             n3.wait_reply(&["-n", database, "SET", "before", "1"], "OK");
@@ -112,5 +123,26 @@ fn nodes_with_tls_survive_a_cut() {
             n3.wait_reply(&["-n", database, "GET", "during"], &large);
             n3.wait_reply(&["-n", database, "SET", "after", "1"], "OK");
         }
+    });
+}
+
+#[test]
+fn the_node_between_two_that_do_not_hear_each_other_may_not_stop() {
+    in_own_network("three_hosts::the_node_between_two_that_do_not_hear_each_other_may_not_stop", |network| {
+        let (folder, hosts) = (tempfile::tempdir().unwrap(), hosts(network, 3));
+        let [_n1, n2, _n3] = form_cluster(folder.path(), &hosts);
+        let wait_verdict = |name: &str, can_stop: bool, words: &str| {
+            until(PATIENCE, &format!("can-stop {name} says '{words}'"), || {
+                let output = n2.command(&["node", "can-stop", name]);
+                let said = String::from_utf8_lossy(&output.stdout).into_owned();
+                if output.status.success() == can_stop && said.contains(words) { Ok(()) } else { Err(said) }
+            });
+        };
+        wait_verdict("n2", true, "may be stopped");
+        hosts[0].set_blackhole(&hosts[2], true);
+        wait_verdict("n2", false, "count as missing: they do not hear each other");
+        wait_verdict("n1", true, "may be stopped");
+        hosts[0].set_blackhole(&hosts[2], false);
+        wait_verdict("n2", true, "may be stopped");
     });
 }

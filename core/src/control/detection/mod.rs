@@ -12,3 +12,5 @@ pub mod detector;
 mod prober;
 mod round_trips;
 pub mod suspicions;
+
+pub use prober::silence_max;

@@ -27,6 +27,12 @@ const HEALTH_MAX: u8 = 6;
 /// Most probes on behalf of others at a time.
 const ERRAND_COUNT_MAX: usize = 256;
 
+/// Returns the time within which a member answers a direct probe, if the link to it works. Two of its probes lie less than two
+/// cycles apart.
+pub fn silence_max(member_count: usize) -> Micros {
+    Micros(2 * ROUND.0 * member_count as u64) + Micros::from_secs(1)
+}
+
 /// The probes of one node.
 #[derive(Debug, Clone)]
 pub(super) struct Prober {

@@ -73,6 +73,9 @@ pub struct Local {
     /// How far it has copied the keyspace that is being sharded, if it runs the copier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     copy_progress: Option<Progress>,
+    /// The names of the members that do not answer its own probes; builds before protocol 7 do not say it.
+    #[serde(default)]
+    pub unheard: Option<Vec<String>>,
     /// Of the trees of the partitions that it holds.
     pub roots: BTreeMap<u16, String>,
 }
@@ -139,6 +142,9 @@ pub async fn describe(admin: &Admin, is_brief: bool) -> Local {
         sizes: admin.shared.view().map(|view| sizes::held(&view, &snapshots)).unwrap_or_default(),
         progress: problems::standing(&snapshots).progress,
         copy_progress: admin.copy_progress().await,
+        unheard: admin.control_snapshot().await.map(|seen| {
+            seen.unheard(admin.shared.clock.now().mono).map(|member| member.name.clone()).collect()
+        }),
         roots: BTreeMap::new(),
     };
     for snapshot in snapshots {
