@@ -15,8 +15,8 @@ const FOLDERS: &[Folder] = &[
     .routers("decision"),
     Folder::new(
         "core/src/data",
-        "catch_up client relay throttle kept io pending timers timing store transport context calls blocked \
-         inspect gate available journal registers scan replica repair gc copier parts shard",
+        "catch_up client relay throttle kept io pending timers timing store transport activity context calls \
+         blocked inspect gate available journal registers scan replica repair gc copier parts shard",
     ),
     Folder::new("core/src/data/copier", AS_DECLARED),
     Folder::new("core/src/data/transport", "disk peers contact heartbeat window chunks"),

@@ -11,6 +11,7 @@ use crate::message::{DataMessage, OpId};
 use crate::ring::{ClusterView, Report, ShardUse, ShardingRequest};
 use crate::storage::{Space, Storage};
 use crate::value::Difference;
+use crate::value::Transaction;
 use alloc::boxed::Box;
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -194,8 +195,25 @@ pub enum Output {
     Relay(ShardIndex, Box<Relay>),
     /// A transaction in a single keyspace would fail in a sharded one: see [`crate::node::Preflight`].
     Difference(KeyspaceId, Box<Difference>),
+    /// For the slow log. It comes before the reply to that request.
+    Long(Box<LongTransaction>),
     /// For this node's control.
     Control(ToControl),
+}
+
+/// A client's transaction whose own work has taken at least [`super::IN_PLACE_TIME`].
+#[derive(Debug, Clone)]
+pub struct LongTransaction {
+    /// The request that it is part of.
+    pub request: RequestId,
+    /// When the driver has read that, on the monotonic clock.
+    pub came_at: Micros,
+    /// Where it has run.
+    pub id: (PartitionId, KeyspaceId),
+    /// What it was.
+    pub transaction: Transaction,
+    /// The CPU time that it has taken at its leader.
+    pub work: Micros,
 }
 
 /// What a shard tells of the changes of its strong keys, wherever they are stored.

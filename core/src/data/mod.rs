@@ -9,6 +9,7 @@
 //! - `timing` has the durations of the journals and their transport;
 //! - `store` has the engine and what is derived from its content;
 //! - `transport` carries the messages of journals, and judges whether peers are silent;
+//! - `activity` counts the requests of each partition, and samples their keys;
 //! - `context` is what all further parts get with each call: the time, the view, the store, and the way out;
 //! - `calls` turns requests to a strong keyspace into transactions, and their verdicts into replies;
 //! - `blocked` leads a client's blocking command through its requests;
@@ -34,6 +35,7 @@ mod timing;
 mod store;
 mod transport;
 
+mod activity;
 mod calls;
 mod context;
 
@@ -59,6 +61,7 @@ mod shard;
 
 pub use crate::value::Expiry;
 pub use crate::version::ExpireWhen;
+pub use activity::{Cost, KeySample};
 pub use blocked::{Blocked, Ending};
 pub use calls::call_from_script;
 pub(crate) use calls::check_call_sizes;
@@ -73,9 +76,10 @@ pub use inspect::backup::{BackupCopies, BackupKey, BackupRange, BackupSource, Jo
 pub use inspect::picture::{
     Copies, HintCount, LogPicture, MemtablePicture, Neighbour, ReadStep, ShardPicture, TablePicture, readable,
 };
+pub use inspect::sizes::{KeySize, PartitionSize, SizePage, SizeScan};
 pub use io::{
-    Config, Counters, DiskReport, Feed, Input, KeyCount, LargeCell, Output, Priority, Snapshot, StepJob,
-    TableWork, Tables, ToControl, Work, WorkDone, wanted_by, wanted_by_input,
+    Config, Counters, DiskReport, Feed, Input, KeyCount, LargeCell, LongTransaction, Output, Priority,
+    Snapshot, StepJob, TableWork, Tables, ToControl, Work, WorkDone, wanted_by, wanted_by_input,
 };
 pub use journal::Tools;
 pub use kept::{KeptDone, KeptWrite, peek_kept};

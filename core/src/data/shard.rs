@@ -319,6 +319,7 @@ impl Shard {
                 Timer::Scrub => parts.repair.on_scrub_timer(cx),
                 Timer::Tick => {
                     cx.store.report_written(&mut cx.out);
+                    cx.activity.tick(cx.now().mono);
                     gate.tick(cx);
                     parts.tick(cx);
                     cx.tick_store();

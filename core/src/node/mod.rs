@@ -306,6 +306,8 @@ impl Node {
             data::Output::Job(job) => self.out.push_back(Output::Job(shard, job)),
             // Whoever drives a node by itself sees its disk by itself.
             data::Output::Unreadable { .. } => {}
+            // Only a server has a slow log.
+            data::Output::Long(_) => {}
             data::Output::Feed(feed) => self.out.push_back(Output::Feed(shard, feed)),
             data::Output::Relay(to, relay) => self.shard(to, data::Input::Relay(relay)),
             data::Output::Difference(keyspace, difference) => {

@@ -40,6 +40,8 @@ pub struct Budget<'a> {
     units: u64,
     /// With so many units the meter is asked again. It stays behind once the time is over.
     look_at: u64,
+    /// What the meter showed at [`Budget::begin`].
+    began_at: Micros,
     ends_at: Micros,
     /// Whether a transaction that uses it up is refused. Otherwise it runs again with more time.
     pub is_last_attempt: bool,
@@ -49,8 +51,26 @@ impl<'a> Budget<'a> {
     /// One without an end.
     #[inline]
     pub fn new(meter: Option<&'a mut dyn Meter>) -> Budget<'a> {
-        Budget { meter, units: 0, look_at: LOOK_EVERY, ends_at: Micros(u64::MAX), is_last_attempt: false }
+        let (began_at, ends_at) = (Micros(0), Micros(u64::MAX));
+        Budget { meter, units: 0, look_at: LOOK_EVERY, began_at, ends_at, is_last_attempt: false }
     }
+
+    /// The work begins, and may take so long.
+    #[inline]
+    pub fn begin(&mut self, time_max: Micros) {
+        self.began_at = self.time();
+        self.end_at(self.began_at + time_max);
+    }
+
+    /// The nanoseconds since [`Budget::begin`]. Most commands take less than a microsecond.
+    #[inline]
+    pub fn spent_ns(&mut self) -> u64 {
+        match &mut self.meter {
+            Some(meter) => meter.time().since(self.began_at).0 * 1_000,
+            None => self.units.saturating_mul(1_000 / UNITS_IN_MICRO),
+        }
+    }
+
     /// What the units so far stand for.
     #[inline]
     pub fn charged(&self) -> Micros {

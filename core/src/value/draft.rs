@@ -15,6 +15,7 @@ pub(super) use notes::Written;
 pub use sweep::Sweeping;
 
 use super::difference::Difference;
+use super::key_sampler::KeySampler;
 use super::layout::{
     FieldEnds, Held, Indexed, KEY_HEAD_BYTES, Kind, Phase, Totals, Version, element_record, end_record,
     gone_at_ms, hash_of, key_record, key_record_for_lookup,
@@ -301,6 +302,8 @@ pub struct Draft<'a> {
     pub positions: [Position; 2],
     /// For the present transaction.
     pub budget: Budget<'a>,
+    /// It is offered each key that a command names.
+    pub sampler: KeySampler,
     /// Most bytes of the changes of a transaction.
     pub step_bytes_max: u64,
     /// The room that the present command has for its answer.
@@ -358,6 +361,7 @@ impl<'a> Draft<'a> {
             response_index: ResponseIndex::default(),
             positions: Default::default(),
             budget: Budget::new(None),
+            sampler: KeySampler::default(),
             step_bytes_max: STEP_BYTES_MAX,
             answer_bytes_max: ANSWER_BYTES_MAX,
             is_lone_call: false,

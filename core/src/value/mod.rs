@@ -15,6 +15,7 @@ mod decimal;
 mod difference;
 mod draft;
 mod expiry;
+mod key_sampler;
 mod layout;
 mod span;
 mod transaction;
@@ -36,6 +37,7 @@ pub use decimal::Decimal;
 pub use difference::{Cause, Difference};
 pub use draft::{Copying, Draft, Eviction, Flushing, NoRecords, Quota, Records, Stop, Sweeping, Time};
 pub use expiry::Expiry;
+pub use key_sampler::{KeySampler, KeyUse};
 use layout::element_key;
 pub use layout::{
     BEHIND_ELEMENTS, BEHIND_ENDS, BEHIND_FIELD_ENDS, BEHIND_KEYS, ELEMENT_PREFIX_BYTES, FieldEnds, Held,

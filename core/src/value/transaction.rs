@@ -5,6 +5,7 @@ use super::{
     ANSWER_BYTES_MAX, BYTES_IN_UNIT, Call, Command, Draft, ITEM_BYTES, Interpreter, Item, Response, Script,
     Stop, Watch,
 };
+use crate::base::Micros;
 use crate::base::{DecodeError, MemberId, Reader, Writer};
 use alloc::{sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -48,6 +49,8 @@ pub struct Answers {
     pub verdicts: Vec<Verdict>,
     /// For [`Stop::DiskFull`] and [`Stop::TooLargeForDisk`]: who has no space.
     pub full: Vec<MemberId>,
+    /// The indexes of the transactions that have worked for long, and their time. Only protocol 7 has them, and no step stores them.
+    pub long: Vec<(u32, Micros)>,
 }
 
 impl Transaction {
@@ -245,6 +248,8 @@ const STOPS: [Stop; 16] = [
     Stop::CrossSlot,
 ];
 const FIRST_STOP: u8 = 4;
+/// Stands in place of a verdict, before an entry of [`Answers::long`].
+const LONG: u8 = 255;
 
 fn message_bytes(response: &Response) -> u64 {
     10 + response.byte_count() as u64
@@ -290,11 +295,15 @@ impl Verdict {
 impl Answers {
     /// Its bytes.
     pub fn to_bytes(&self) -> Bytes {
-        self.first_to_bytes(self.verdicts.len())
+        self.encode(&self.verdicts, &self.long)
     }
-    /// Its bytes as if it had only so many verdicts.
+
+    /// The bytes that a step stores, with only so many verdicts.
     pub fn first_to_bytes(&self, count: usize) -> Bytes {
-        let verdicts = &self.verdicts[..count];
+        self.encode(&self.verdicts[..count], &[])
+    }
+
+    fn encode(&self, verdicts: &[Verdict], long: &[(u32, Micros)]) -> Bytes {
         let mut bytes =
             Vec::with_capacity(16 + verdicts.iter().map(Verdict::message_bytes).sum::<u64>() as usize);
         let w = &mut Writer(&mut bytes);
@@ -322,6 +331,11 @@ impl Answers {
                 }
             }
         }
+        for (index, time) in long {
+            w.u8(LONG);
+            w.varint(u64::from(*index));
+            w.varint(time.0);
+        }
         Bytes::from(bytes)
     }
     /// Reads what [`Answers::to_bytes`] wrote, from bytes that may be anything. Values are slices of them.
@@ -333,6 +347,10 @@ impl Answers {
         }
         while r.remaining() > 0 {
             answers.verdicts.push(match r.u8()? {
+                LONG => {
+                    answers.long.push((r.varint_u32()?, Micros(r.varint()?)));
+                    continue;
+                }
                 0 => {
                     let mut responses = SmallVec::new();
                     for _ in 0..r.count(1)? {

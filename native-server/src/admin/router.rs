@@ -6,7 +6,9 @@ use super::cluster::{
     subscribers,
 };
 use super::http::{budget, guard, login, page};
+use super::keys::largest_keys;
 use super::keys::{backup, browse, console, elements, hot_keys, key_changes, kv, scan};
+use super::observe::heat::{self, Heat};
 use super::observe::history::{self, History};
 use super::observe::hub::Hub;
 use super::observe::last_backup::{self, LastBackup};
@@ -24,7 +26,12 @@ use axum::routing::{delete, get, post, put};
 pub fn router(admin: Admin, hub: Hub) -> Router {
     let pictures = Pictures::new(admin.clone(), hub);
     let history = (admin.clone(), History::start(admin.clone()));
+    let heat = get(heat::heat).layer(axum::Extension(Heat::start(admin.clone())));
     let last_backup = (admin.clone(), LastBackup::read(&admin.shared.settings.data_dir));
+    let of_keyspace = keys(&admin)
+        .route("/heat", heat.route_layer(axum::middleware::from_fn(guard::share)))
+        .route("/copies/{key}", get(copies::copies))
+        .route("/copies/", get(copies::copies));
     // What the pages of other members read.
     let shared = Router::new()
         .route("/status", get(status::status))
@@ -38,8 +45,6 @@ pub fn router(admin: Admin, hub: Hub) -> Router {
         .route("/history", get(history::history).with_state(history))
         .route("/slowlog", get(slow_log::slow_log))
         .route("/can-stop", get(can_stop::can_stop))
-        .route("/copies/{key}", get(copies::copies))
-        .route("/copies/", get(copies::copies))
         .route("/departure", get(departure::plan::<DepartureQuery>).post(departure::begin::<DepartureQuery>))
         .route("/zone", get(departure::plan::<ZoneQuery>).post(departure::begin::<ZoneQuery>))
         .route("/lead-zones", get(lead_zones::lead_zones).post(lead_zones::lead_zones))
@@ -59,8 +64,8 @@ pub fn router(admin: Admin, hub: Hub) -> Router {
         .route("/backup/journal", get(backup::journal))
         .route("/backup/done", post(last_backup::done).with_state(last_backup))
         .route("/users", post(client_calls::add_users))
-        .merge(keys(&admin))
-        .nest("/keyspace/{number}", keys(&admin))
+        .merge(of_keyspace.clone())
+        .nest("/keyspace/{number}", of_keyspace)
         .merge(shared)
         .route_layer(axum::middleware::from_fn_with_state(admin.clone(), login::permit))
         .fallback(page::file)
@@ -93,6 +98,7 @@ fn keys(admin: &Admin) -> Router<Admin> {
         .route("/keys", get(browse::keys))
         .route("/key", get(browse::key))
         .route("/hot", get(hot_keys::hot))
+        .route("/largest", get(largest_keys::largest))
         .route("/missing", post(scan::missing))
         .route("/lookup", post(scan::lookup))
         .route_layer(axum::middleware::from_fn_with_state(admin.clone(), budget::meter))

@@ -22,8 +22,6 @@ mod client;
 
 mod slow_log;
 
-mod hot_keys;
-
 mod monitor;
 
 mod node;
@@ -68,7 +66,7 @@ pub use arguments::CommandError;
 pub use census::Census;
 pub use client::{ClientInfo, ListedClient};
 pub use dispatch::{plan, plan_plain};
-pub use hot_keys::{HotKeys, Sampler};
+
 pub use kvorum_core::command::{
     Interruption, LocalJob, Moment, ScanWalk, Task, refusal_message, reply_bytes,
 };
@@ -80,5 +78,5 @@ pub use plan::Plan;
 pub use pubsub::leave_shard_channel;
 pub use script::{CpuMeter, Lua, Scripts};
 pub use session::Session;
-pub use slow_log::{SlowCommand, Summary};
+pub use slow_log::{OwnWork, SlowCommand, Summary, begins_with_key};
 pub use table::{CommandId, Row, Verb, find, specs};

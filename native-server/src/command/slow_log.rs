@@ -1,11 +1,15 @@
 //! `SLOWLOG`: the latest commands of this node that took long. It keeps the name and the first argument of each, and so
 //! no values and no passwords.
+//!
+//! One slow command makes many others wait. So an entry says whether it has worked itself, and such entries are dropped last.
 
 use super::arguments::{CommandError, arity_of, err, integer, unknown_subcommand};
 use super::client::ClientInfo;
-use super::table::{CommandId, Spec, Verb};
+use super::table::{CommandId, Spec, Verb, find};
 use crate::host::resp::{Args, Replies};
-use kvorum_core::base::Micros;
+use bytes::Bytes;
+use kvorum_core::base::{KeyspaceId, Micros, PartitionId};
+use kvorum_core::value::{Command, Transaction};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -41,14 +45,57 @@ impl Summary {
     pub fn first_argument(&self) -> Option<&[u8]> {
         self.first.get(..self.first_bytes as usize)
     }
+
     /// What is kept of the first argument.
-    pub fn kept_bytes(&self) -> &[u8] {
+    fn kept_bytes(&self) -> &[u8] {
         self.first_argument().unwrap_or(&self.first)
     }
-    /// Whether anything stands behind the name.
-    pub fn has_arguments(&self) -> bool {
-        self.argument_count > 0
+
+    /// Makes one of a transaction whose command is not at hand. A script shows as `EVALSHA`, and several commands as `EXEC`.
+    pub fn of_transaction(transaction: &Transaction) -> Summary {
+        let (name, first): (&str, &[u8]) = match (&transaction.commands[..], transaction.only_call()) {
+            (_, Some(call)) => (call.definition.name.trim_start_matches('.'), transaction.key()),
+            ([Command::Script(script)], _) => ("evalsha", &script.name),
+            _ => ("exec", &[]),
+        };
+        let mut summary = Summary { command: find(name.as_bytes()).map(|spec| spec.id), ..Summary::NONE };
+        let kept = first.len().min(KEPT_BYTES);
+        summary.first[..kept].copy_from_slice(&first[..kept]);
+        Summary { argument_count: u32::from(!first.is_empty()), first_bytes: first.len() as u32, ..summary }
     }
+
+    /// Makes one of a script of which nothing else is known.
+    pub fn of_script() -> Summary {
+        Summary { command: find(b"eval").map(|spec| spec.id), ..Summary::NONE }
+    }
+
+    /// Whether this command runs scripts.
+    pub fn may_run_script(&self) -> bool {
+        let verb = self.command.map(|id| id.spec().verb);
+        matches!(
+            verb,
+            Some(Verb::Eval | Verb::EvalRo | Verb::EvalSha | Verb::EvalShaRo | Verb::Script | Verb::Exec)
+        )
+    }
+
+    /// Whether this command may have become that transaction.
+    pub fn may_be(&self, transaction: &Transaction) -> bool {
+        let Some(spec) = self.command.map(CommandId::spec) else { return false };
+        let script = transaction.scripts().next().filter(|_| transaction.commands.len() == 1);
+        match spec.verb {
+            Verb::Exec => true,
+            Verb::Eval | Verb::EvalRo => script.is_some_and(|it| it.text.starts_with(self.kept_bytes())),
+            Verb::EvalSha | Verb::EvalShaRo => {
+                script.is_some_and(|it| it.name.eq_ignore_ascii_case(self.kept_bytes()))
+            }
+            _ => transaction.only_call().is_some_and(|call| {
+                let has_key =
+                    spec.description.keys[0] != 1 || transaction.key().starts_with(self.kept_bytes());
+                call.definition.name == spec.name && has_key
+            }),
+        }
+    }
+
     /// Whether [`Summary::first_argument`] is this key of the command.
     #[inline]
     pub fn has_key(&self, key: &[u8]) -> bool {
@@ -75,17 +122,51 @@ impl Summary {
     }
 }
 
+/// Whether the first argument of the command of that name is a key.
+pub fn begins_with_key(name: &[u8]) -> bool {
+    find(name).is_some_and(|spec| spec.description.keys[0] == 1)
+}
+
+/// What a command has done itself, apart from its wait.
+#[derive(Debug, Clone)]
+pub struct OwnWork {
+    /// CPU time.
+    pub time: Micros,
+    /// Where it has run. A script without keys may run in no partition.
+    pub place: Option<(KeyspaceId, PartitionId)>,
+    /// The first key that it names, if it names one that is short enough to keep.
+    pub key: Option<Bytes>,
+}
+
 /// A command that took long.
 #[derive(Debug)]
 pub struct SlowCommand {
     /// When it ended, on the wall clock.
     pub at: Micros,
-    /// How long it took.
+    /// How long it took, with its wait.
     pub time: Micros,
+    /// `None` if it has worked for less than [`kvorum_core::data::IN_PLACE_TIME`] at a stretch.
+    pub work: Option<OwnWork>,
+    /// So many more commands have waited for too long, and were answered together with it.
+    pub other_count: u32,
     /// What it was.
     pub summary: Summary,
-    /// Who sent it.
-    pub client: Arc<ClientInfo>,
+    /// Who sent it, unless that client is gone or has used the admin port.
+    pub client: Option<Arc<ClientInfo>>,
+}
+
+impl SlowCommand {
+    /// Clients count the fields of an entry, so what Redis has no field for follows the arguments.
+    fn annotated_words(&self) -> Vec<Vec<u8>> {
+        let work = self.work.as_ref().map(|work| format!("... (own work: {} us)", work.time.0));
+        let others =
+            (self.other_count > 0).then(|| format!("... (waited with {} more commands)", self.other_count));
+        self.summary
+            .words()
+            .into_iter()
+            .chain(work.into_iter().chain(others).map(String::into_bytes))
+            .collect()
+    }
 }
 
 /// The slow commands of a node.
@@ -96,22 +177,29 @@ pub struct SlowLog(Mutex<Entries>);
 struct Entries {
     /// The id of the next entry. A reset keeps it, so that tools see which entries are new.
     next_id: i64,
-    /// Newest first.
-    commands: VecDeque<SlowCommand>,
+    /// The commands that have worked for long, and the others. Each has its id, and the newest are first.
+    worked: VecDeque<(i64, SlowCommand)>,
+    waited: VecDeque<(i64, SlowCommand)>,
 }
 
 impl SlowLog {
-    /// Adds a command, and forgets all but the latest `count_max`.
+    /// Adds a command, and keeps at most `count_max`.
     pub fn add(&self, command: SlowCommand, count_max: u32) {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let id = entries.next_id;
         entries.next_id += 1;
-        entries.commands.push_front(command);
-        entries.commands.truncate(count_max as usize);
+        let kind = if command.work.is_some() { &mut entries.worked } else { &mut entries.waited };
+        kind.push_front((id, command));
+        entries.trim(count_max as usize);
     }
-    /// The latest commands, the newest first.
+
+    /// Returns `count` commands, the newest first. Those that have worked themselves get up to half of the places, however old
+    /// they are.
     pub fn latest<T>(&self, count: usize, read: impl Fn(&SlowCommand) -> T) -> Vec<T> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).commands.iter().take(count).map(read).collect()
+        let entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        entries.latest(count).into_iter().map(|(_, command)| read(command)).collect()
     }
+
     pub(super) fn answer(
         &self,
         spec: &Spec,
@@ -126,9 +214,9 @@ impl SlowLog {
                 Ok(count @ -1..) => entries.list(usize::try_from(count).unwrap_or(usize::MAX), out),
                 _ => return Err(err("count should be greater than or equal to -1")),
             },
-            (b"len", 2) => out.integer(entries.commands.len() as i64),
+            (b"len", 2) => out.integer(entries.len() as i64),
             (b"reset", 2) => {
-                entries.commands.clear();
+                entries.trim(0);
                 out.ok();
             }
             (b"get" | b"len" | b"reset", _) => return Err(arity_of(spec, &String::from_utf8_lossy(&word))),
@@ -139,18 +227,84 @@ impl SlowLog {
 }
 
 impl Entries {
+    fn len(&self) -> usize {
+        self.worked.len() + self.waited.len()
+    }
+
+    /// Drops the oldest entries, but none of the latest `count_max / 2` that have worked.
+    fn trim(&mut self, count_max: usize) {
+        while self.len() > count_max {
+            let oldest = |kind: &VecDeque<(i64, SlowCommand)>| kind.back().map_or(i64::MAX, |(id, _)| *id);
+            let drops_worked =
+                self.worked.len() > count_max / 2 && oldest(&self.worked) < oldest(&self.waited);
+            if drops_worked {
+                self.worked.pop_back()
+            } else {
+                self.waited.pop_back()
+            };
+        }
+    }
+
+    /// See [`SlowLog::latest`].
+    fn latest(&self, count: usize) -> Vec<&(i64, SlowCommand)> {
+        let spared_count = self.worked.len().min(count / 2);
+        let free_count = count - spared_count;
+        let worked = self.worked.iter().skip(spared_count).take(free_count);
+        let mut chosen: Vec<_> = worked.chain(self.waited.iter().take(free_count)).collect();
+        chosen.sort_by_key(|(id, _)| -id);
+        chosen.truncate(free_count);
+        chosen.extend(self.worked.iter().take(spared_count));
+        chosen.sort_by_key(|(id, _)| -id);
+        chosen
+    }
+
     fn list(&self, count: usize, out: &mut Replies<'_>) {
-        out.array(count.min(self.commands.len()));
-        for (id, command) in (0..self.next_id).rev().zip(&self.commands).take(count) {
+        let latest = self.latest(count);
+        out.array(latest.len());
+        for (id, command) in latest {
             out.array(6);
-            out.integer(id);
+            out.integer(*id);
             out.integer((command.at.0 / 1_000_000) as i64);
             out.integer(command.time.0 as i64);
-            let words = command.summary.words();
+            let words = command.annotated_words();
             out.array(words.len());
             words.iter().for_each(|word| out.bulk(word));
-            out.bulk(command.client.addr.to_string().as_bytes());
-            out.bulk(command.client.name().as_bytes());
+            let client = command.client.as_ref();
+            out.bulk(client.map(|it| it.addr.to_string()).unwrap_or_default().as_bytes());
+            out.bulk(client.map(|it| it.name()).unwrap_or_default().as_bytes());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn add(log: &SlowLog, number: u64, has_worked: bool) {
+        let work = has_worked.then_some(OwnWork { time: Micros(number), place: None, key: None });
+        let summary = Summary::NONE;
+        log.add(
+            SlowCommand {
+                at: Micros(number),
+                time: Micros(number),
+                work,
+                other_count: 0,
+                summary,
+                client: None,
+            },
+            8,
+        );
+    }
+
+    #[test]
+    fn commands_that_have_worked_outlast_those_that_have_waited_in_half_of_the_log() {
+        let log = SlowLog::default();
+        let latest = |count| log.latest(count, |command| command.at.0);
+        (0..100).for_each(|number| add(&log, number, number < 10));
+        assert_eq!(latest(usize::MAX), [99, 98, 97, 96, 9, 8, 7, 6]);
+        assert_eq!((latest(4), latest(1), latest(0)), (vec![99, 98, 9, 8], vec![99], vec![]));
+        (100..110).for_each(|number| add(&log, number, true));
+        assert_eq!(latest(3), [109, 108, 107]);
+        assert_eq!(latest(usize::MAX).len(), 8);
     }
 }

@@ -9,7 +9,8 @@ use crate::base::trace::{Answered, Ended, Kind, Verb, split};
 use crate::base::{Bug, Micros, PartitionId};
 use crate::data::client::{ReadReply, Reply, RequestId, Requester, WriteReply};
 use crate::data::context::Context;
-use crate::data::store::{StoredCell, key};
+use crate::data::store::JournalId;
+use crate::data::store::StoredCell;
 
 use crate::data::store::Until;
 use crate::data::timing::SILENT_AFTER;
@@ -55,7 +56,13 @@ pub fn decides_alone(cx: &Context, partition: PartitionId, purpose: Purpose, nee
 
 /// A read at a node whose answer is enough. `false` if it needs an operation.
 #[inline]
-pub fn get_directly(cx: &mut Context, request: RequestId, key: &Bytes, cell_key: &Bytes) -> bool {
+pub fn get_directly(
+    cx: &mut Context,
+    request: RequestId,
+    id: JournalId,
+    key: &Bytes,
+    cell_key: &Bytes,
+) -> bool {
     let Some(held) = cx.store.read_in_memory(cell_key) else { return false };
     cx.trace_memory_read();
     // Not `transpose`, which would move the cell.
@@ -63,8 +70,9 @@ pub fn get_directly(cx: &mut Context, request: RequestId, key: &Bytes, cell_key:
     if cell.is_none() && held.is_some() {
         return false;
     }
+    cx.activity.add_answer(id, held.as_ref().map_or(0, Bytes::len));
     if cx.trace.on() {
-        let (id, (partition, _)) = (cx.op_id(), key::place(key, cx.view().topology.partition_count()));
+        let (partition, id) = (id.partition, cx.op_id());
         cx.trace_started(id, Requester::Client(request), Verb::Read, partition, [1, 0], key);
         cx.trace_asked(id, cx.me(), false, None);
         cx.trace_answered(id, cx.me(), if cell.is_some() { Answered::Cell } else { Answered::Absent });

@@ -20,6 +20,7 @@ use crate::base::{Bug, KeyspaceId, MemberId, Micros, Order, PartitionId, Sabotag
 use crate::data::client::{Client, ReadReply, Refusal, Reply, RequestId, Requester};
 use crate::data::context::Context;
 use crate::data::inspect::explain;
+use crate::data::store::JournalId;
 use crate::data::store::ReadResult;
 use crate::data::store::key::hint_key;
 use crate::message::{DataMessage, OpId, Read, ReadAnswer, Reason, RefusedWhy, Write};
@@ -104,9 +105,13 @@ impl Available {
             ReadFor::Explain => cx.stored_key(keyspace, &key),
             _ => cx.take_cell_key(keyspace, &key),
         };
+        let id = JournalId { partition, keyspace };
+        if matches!(purpose, ReadFor::Client | ReadFor::Expire(_)) {
+            cx.activity.add_request(cx.now().mono, id, &key, 0);
+        }
         if matches!(purpose, ReadFor::Client)
             && decides_alone(cx, partition, Purpose::Read, r)
-            && get_directly(cx, request, &key, &cell_key)
+            && get_directly(cx, request, id, &key, &cell_key)
         {
             return;
         }
@@ -378,6 +383,9 @@ impl Available {
             ReadFor::Expire(new) => self.change_expiry(cx, op, cell, new),
             ReadFor::Put(put) => self.put_after_read(cx, op.request, cell.as_ref(), *put),
             ReadFor::Client | ReadFor::Explain => {
+                let value = cell.as_ref().and_then(|cell| cell.winner(cx.wall_ms())?.value());
+                let id = JournalId { partition: op.partition, keyspace: op.keyspace };
+                cx.activity.add_answer(id, value.map_or(0, Bytes::len));
                 cx.reply(op.request, Reply::Read(ReadReply::of_string(cell, 0)))
             }
         }

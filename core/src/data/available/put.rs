@@ -16,6 +16,7 @@ use crate::base::trace::{Answered, Ended, Kind, Verb, split};
 use crate::base::{Bug, KeyspaceId, MemberId, Micros, PartitionId};
 use crate::data::client::{Client, Refusal, Reply, RequestId, Requester, WAITED_MAX, WriteReply};
 use crate::data::context::{Ack, Context, Origin};
+use crate::data::store::JournalId;
 use crate::data::store::key::{Place, hint_key, place_of};
 use crate::data::store::{ReadResult, StoredCell};
 use crate::data::timers::transfer_time;
@@ -177,6 +178,8 @@ impl Available {
             }
         }
         let (partition, cell_key) = cx.take_cell_key(keyspace, &key);
+        let value_bytes = value.as_ref().map_or(0, |(value, _)| value.len());
+        cx.activity.add_request(cx.now().mono, JournalId { partition, keyspace }, &key, value_bytes);
         let w = w.unwrap_or_else(|| cx.keyspace(keyspace).w).max(1);
         if let Err(refusal) = check_reach(cx, partition, w) {
             return cx.refuse(id, refusal);

@@ -29,6 +29,7 @@ use super::timing::{PAUSE_MIN, SILENT_AFTER};
 use super::transport::{Peers, Transport};
 use crate::base::trace::Trace;
 use crate::base::{Bug, Epoch, MemberId, Micros, Now, PartitionId, Random, ShardIndex};
+use crate::data::activity::Activity;
 use crate::message::{DataMessage, JournalPacket, OpId, PAGE_COUNT_MAX};
 use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView};
 use crate::version::{Hlc, Stamp};
@@ -86,6 +87,7 @@ pub struct Context {
     pub store: Store,
     pub timers: Timers,
     pub counters: Counters,
+    pub activity: Activity,
     pub trace: Trace,
     pub random: Random,
     /// Each draft takes a seed from here, or the reads of one round would all make the same random choices.

@@ -3,6 +3,7 @@
 use super::{Context, PartitionStatus, Pressures, WallClock};
 use crate::base::trace::Trace;
 use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, PartitionId, Random, ShardIndex};
+use crate::data::activity::Activity;
 use crate::data::io::{Config, Counters, Outbox, Output, Wanted, Work};
 use crate::data::pending::{OpIds, Token};
 use crate::data::store::{PageResult, Store, Until};
@@ -45,6 +46,7 @@ impl Context {
             store,
             timers,
             counters: Counters::default(),
+            activity: Activity::new(now.mono),
             trace: Trace::new(0, config.trace),
             op_ids: OpIds::new(random.next_u64()),
             random,

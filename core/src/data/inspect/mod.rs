@@ -1,12 +1,13 @@
 //! Views of a shard from outside. This part has no state, and changes no data.
 //!
 //! Here are the gauges and the snapshot for status pages. `picture` is for the page, `explain` for `KV.EXPLAIN`, `check` for
-//! `kvorum check`, and `backup` reads and merges stored copies.
+//! `kvorum check`, `sizes` for the sizes of partitions and keys, and `backup` reads and merges stored copies.
 
 pub mod backup;
 mod check;
 mod explain;
 pub mod picture;
+pub mod sizes;
 
 pub use check::Inspected;
 pub use explain::explain;

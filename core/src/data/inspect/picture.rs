@@ -139,9 +139,14 @@ pub struct Copies {
 }
 
 /// Reads blocks as a look-up does.
-pub fn picture(cx: &Context, key: Option<&[u8]>, disk: &dyn Storage, cache: &mut BlockCache) -> ShardPicture {
+pub fn picture(
+    cx: &Context,
+    key: Option<(KeyspaceId, &[u8])>,
+    disk: &dyn Storage,
+    cache: &mut BlockCache,
+) -> ShardPicture {
     let partition_count = cx.try_view().map_or(1, |view| view.topology.partition_count());
-    let engine_key = key.map(|key| cx.stored_key(KeyspaceId(0), key).1);
+    let engine_key = key.map(|(keyspace, key)| cx.stored_key(keyspace, key).1);
     let seen = cx.store.picture(engine_key.as_deref());
     let neighbour = |found: &Bytes| {
         let place = place_of(found)?;
@@ -185,8 +190,8 @@ pub fn picture(cx: &Context, key: Option<&[u8]>, disk: &dyn Storage, cache: &mut
     }
 }
 
-pub fn table_reads(cx: &Context, key: &[u8]) -> Vec<lsm::TableRead> {
-    let (partition, cell_key) = cx.stored_key(KeyspaceId(0), key);
+pub fn table_reads(cx: &Context, keyspace: KeyspaceId, key: &[u8]) -> Vec<lsm::TableRead> {
+    let (partition, cell_key) = cx.stored_key(keyspace, key);
     let hint_keys = cx.store.hints().targets().map(|target| key::hint_key(target, &cell_key));
     let keys = hint_keys.chain([cell_key.clone()]).filter(|_| cx.serves(partition));
     keys.map(|key| cx.store.table_read(&key)).collect()

@@ -482,8 +482,9 @@ impl Journals {
 
     /// Proposes the step of the first requests in the inbox.
     fn propose(&mut self, cx: &mut Context, id: JournalId, built: Built) {
-        let (Built { step, answers, has_swept, removed_end_ms, timed_end_ms }, parts) =
+        let (Built { step, answers, has_swept, removed_end_ms, timed_end_ms, spent }, parts) =
             (built, &mut self.parts);
+        cx.activity.add(cx.now().mono, id, spent);
         if paxos::lacks_own_space(cx, &step) {
             parts.inbox.on_own_disk_full(cx, id, &step, answers.len());
             return parts.schedule.run_soon(id);

@@ -194,7 +194,8 @@ impl Reads {
                 responder.reply(cx, id, submission, verdicts, StepFacts::of_read(time_ms))
             }
             (_, Reader::Peer(to, _) | Reader::List(to, _)) => {
-                let bytes = Answers { time_ms, verdicts: verdicts.into_vec(), full: Vec::new() }.to_bytes();
+                let bytes =
+                    Answers { time_ms, verdicts: verdicts.into_vec(), ..Answers::default() }.to_bytes();
                 responder.send(cx, to, Message::Answer { attempt: 0, bytes });
             }
         }

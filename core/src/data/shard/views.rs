@@ -1,12 +1,15 @@
 //! What a shard shows of itself: to status pages, checkers, backups and the page.
 
 use super::Shard;
+use crate::base::Micros;
 use crate::base::{KeyspaceId, PartitionId};
+use crate::data::activity::{Cost, KeySample};
 use crate::data::catch_up::{Progress, Standing};
 use crate::data::context::IN_FLIGHT_MAX;
 use crate::data::inspect;
 use crate::data::inspect::backup::BackupSource;
 use crate::data::inspect::picture::{self, Copies, HintCount, ShardPicture};
+use crate::data::inspect::sizes::{self, PartitionSize, SizeScan};
 use crate::data::io::{Counters, DiskReport, Snapshot};
 use crate::data::store::JournalId;
 use crate::lsm::{self, BlockCache};
@@ -170,7 +173,12 @@ impl Shard {
         inspect::tree_sums(&self.cx, partition, branch)
     }
     /// A picture for the page; with a key, of that key's way through the engine as well. Reads blocks as a look-up does.
-    pub fn picture(&self, key: Option<&[u8]>, storage: &dyn Storage, cache: &mut BlockCache) -> ShardPicture {
+    pub fn picture(
+        &self,
+        key: Option<(KeyspaceId, &[u8])>,
+        storage: &dyn Storage,
+        cache: &mut BlockCache,
+    ) -> ShardPicture {
         picture::picture(&self.cx, key, storage, cache)
     }
     /// What it holds of a key, its own and for others.
@@ -185,9 +193,30 @@ impl Shard {
     }
     /// The reads of tables that [`Shard::picture`] and [`Shard::copies`] do for a key. A driver that must not wait for the disk
     /// runs them elsewhere first, so that their blocks are cached.
-    pub fn table_reads(&self, key: &[u8]) -> Vec<lsm::TableRead> {
-        picture::table_reads(&self.cx, key)
+    pub fn table_reads(&self, keyspace: KeyspaceId, key: &[u8]) -> Vec<lsm::TableRead> {
+        picture::table_reads(&self.cx, keyspace, key)
     }
+
+    /// Returns what the requests of each partition have cost since the last call.
+    pub fn take_costs(&mut self) -> Vec<(JournalId, Cost)> {
+        self.cx.activity.take_costs()
+    }
+
+    /// Returns a sample of the keys that were used of late, and the time that it covers.
+    pub fn key_samples(&self) -> (Vec<KeySample>, Micros) {
+        self.cx.activity.samples(self.cx.now().mono)
+    }
+
+    /// Returns what a keyspace holds in each partition that the shard owns.
+    pub fn partition_sizes(&self, keyspace: KeyspaceId) -> Vec<PartitionSize> {
+        sizes::partition_sizes(&self.cx, keyspace)
+    }
+
+    /// Begins to read the sizes of a partition's keys. Returns `None` unless the shard has a whole copy.
+    pub fn scan_sizes(&mut self, id: JournalId, from_hash: u32) -> Option<SizeScan> {
+        SizeScan::new(&mut self.cx, id, from_hash)
+    }
+
     /// Hints that it holds, by target and partition; at most a listful.
     pub fn hint_counts(&self) -> Vec<HintCount> {
         picture::hint_counts(&self.cx)

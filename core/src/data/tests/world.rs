@@ -331,7 +331,7 @@ impl World {
                     }
                 }
                 Output::Control(ToControl::Report(report)) => self.reports.push((me, report)),
-                Output::Control(_) | Output::Difference(..) => {}
+                Output::Control(_) | Output::Difference(..) | Output::Long(_) => {}
                 Output::Relay(_, relay) => shard.handle(now, Input::Relay(relay)),
                 Output::Feed(feed) => self.feed.push((me, feed)),
                 Output::Unreadable { error, .. } => panic!("{me} cannot read its disk: {error}"),

@@ -199,7 +199,12 @@ fn answers_read_back() {
         [Stop::NoTime, Stop::TooLarge, Stop::AnswerTooLarge(70_000), Stop::DiskFull, Stop::UnknownCommand]
             .map(Verdict::Stopped),
     );
-    let answers = Answers { time_ms: 1 << 41, verdicts, full: vec![MemberId(2)] };
+    let answers = Answers {
+        time_ms: 1 << 41,
+        verdicts,
+        full: vec![MemberId(2)],
+        long: vec![(1, crate::base::Micros(12_345))],
+    };
     assert_eq!(Answers::decode(&answers.to_bytes()), Ok(answers));
 }
 

@@ -119,7 +119,11 @@ impl World {
         for (index, shard) in running.shards().iter().enumerate() {
             // The key's way leads through one of them.
             let key = key.filter(|key| shard.serves_key(KeyspaceId(0), key));
-            shards.push(shard.picture(key, &host.disks[index], &mut caches[index]));
+            shards.push(shard.picture(
+                key.map(|key| (KeyspaceId(0), key)),
+                &host.disks[index],
+                &mut caches[index],
+            ));
             hints.extend(shard.hint_counts());
         }
         let differing = self.differing();

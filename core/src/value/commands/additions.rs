@@ -107,6 +107,7 @@ fn run_all<'k>(all: &'k [Transaction], draft: &'k mut Draft<'_>) -> Done<Vec<Ver
     let run = &mut Run { draft, args: first.args(), out: new_answer() };
     for call in calls {
         run.args = call.args();
+        call.offer_keys(run.draft);
         run.draft.charge(call.units())?;
         let key = run.args.get(0);
         let at = opened.iter().position(|(other, _)| *other == key).unwrap_or(opened.len());

@@ -168,6 +168,7 @@ impl Call {
             // No right and no slot was checked for it, so it may see no key.
             return self.run_function(&mut Draft::new(&mut NoRecords, Totals::default(), Time::UNKNOWN));
         }
+        self.offer_keys(draft);
         draft.has_hidden = false;
         draft.take_writes(); // Those of no command.
         let response = self.run_function(draft)?;
@@ -192,6 +193,14 @@ impl Call {
             draft.end(response.is_ok());
         }
         draft.note(response)
+    }
+
+    /// Tells the draft's sampler of its keys.
+    #[inline]
+    pub(super) fn offer_keys(&self, draft: &mut Draft<'_>) {
+        for index in &self.key_indexes {
+            draft.sampler.offer(|| &self.words[*index as usize]);
+        }
     }
 
     /// What its arguments cost of a budget.

@@ -35,6 +35,8 @@ enum Need {
     Inside,
     /// Names of keys. The route shows only those that the user may read.
     Names,
+    /// The same with the sizes of their values.
+    Sizes,
     /// A command on one key.
     Key(&'static str, KeyUse, Vec<u8>),
     /// Commands on all keys.
@@ -55,8 +57,9 @@ impl Need {
         let queried = || parameter(uri, "key").unwrap_or_default();
         match route {
             "console" => Need::Console,
-            "status" | "metrics" | "history" | "slowlog" | "can-stop" => Need::Figures,
+            "status" | "metrics" | "history" | "heat" | "slowlog" | "can-stop" => Need::Figures,
             "keys" | "hot" => Need::Names,
+            "largest" => Need::Sizes,
             "key" if method == Method::DELETE => Need::Key("del", KeyUse::WRITE, queried()),
             "key" => Need::Key("get", KeyUse::READ, queried()),
             "expiry" if method == Method::DELETE => Need::Key("persist", KeyUse::WRITE, queried()),
@@ -82,6 +85,7 @@ impl Need {
             Need::Console => return Ok(()),
             Need::Figures => (&["info"], true),
             Need::Names => (&["scan"], true),
+            Need::Sizes => (&["scan", "get"], true),
             Need::Inside => (&["info", "kv.explain"], user.may_use_all(KeyUse::READ)),
             Need::Key(command, wanted, key) => (std::slice::from_ref(command), user.may_use(key, *wanted)),
             Need::AllKeys(commands, wanted) => (commands, user.may_use_all(*wanted)),

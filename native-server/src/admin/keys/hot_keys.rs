@@ -1,5 +1,6 @@
-//! `GET /hot`: the keys of a keyspace that the clients of all members ask for most, as far as the user may read them.
+//! `GET /hot`: the keys of a keyspace that commands use most, on all members, as far as the user may read them.
 
+use crate::admin::http::query::Checked;
 use crate::admin::http::query::{Extent, Within};
 use crate::admin::state::Admin;
 use crate::api::elements::OwnedWord;
@@ -16,43 +17,63 @@ const COUNT_MAX: usize = 20;
 #[derive(Debug, Serialize, Deserialize)]
 struct Hot {
     key: OwnedWord,
+    /// The key is longer, and all of its partition that begin like it count as one.
     is_prefix: bool,
     per_second: f64,
+    /// Older members do not tell it.
+    partition: Option<u16>,
 }
 
+/// Only the keys of this partition are wanted.
+#[derive(Debug, Deserialize)]
+pub struct Place {
+    partition: Option<u16>,
+}
+
+/// Adds up the rates of each key, and returns the highest ones that the user may see.
 fn hottest(keys: impl Iterator<Item = Hot>, login: &Login, count: usize) -> Vec<Hot> {
     let may_see = |hot: &Hot| match hot.is_prefix {
         true => login.user.may_use_all(KeyUse::READ),
         false => login.user.may_use(&hot.key.0, KeyUse::READ),
     };
-    let mut keys: Vec<Hot> = keys.filter(may_see).collect();
-    keys.sort_by(|one, other| other.per_second.total_cmp(&one.per_second).then(one.key.0.cmp(&other.key.0)));
+    let mut sums = BTreeMap::new();
+    for hot in keys {
+        // A whole key may have been in two partitions, if its keyspace was sharded meanwhile.
+        let name = (hot.key.0.clone(), hot.is_prefix, hot.partition.filter(|_| hot.is_prefix));
+        let (rate, partition) = (hot.per_second, hot.partition);
+        let sum = sums.entry(name).or_insert(Hot { per_second: 0.0, ..hot });
+        (sum.per_second, sum.partition) = (sum.per_second + rate, partition.or(sum.partition));
+    }
+    let mut keys: Vec<Hot> = sums.into_values().filter(may_see).collect();
+    keys.sort_by(|one, other| other.per_second.total_cmp(&one.per_second));
     keys.truncate(count);
     keys
 }
 
-/// `GET /hot`.
+/// `GET /hot?partition=P`.
 pub async fn hot(
     State(admin): State<Admin>,
     Within(keyspace): Within,
     Extension(login): Extension<Login>,
     Query(extent): Query<Extent>,
+    Checked(Place { partition }): Checked<Place>,
 ) -> Json<serde_json::Value> {
-    let own = admin.shared.hot_keys.of(keyspace, admin.shared.clock.now().mono).into_iter();
-    let own = own.map(|hot| Hot { key: OwnedWord(hot.key), is_prefix: hot.is_prefix, per_second: hot.rate });
-    let own = hottest(own, &login, LOCAL_COUNT_MAX);
+    let is_wanted = |hot: &Hot| partition.is_none() || hot.partition == partition;
+    let shards = admin.look(|shard, _, _| shard.key_samples()).await;
+    let own = shards.iter().flat_map(|(samples, span)| {
+        samples.iter().filter(|sample| sample.id.keyspace == keyspace).map(|sample| Hot {
+            key: OwnedWord(sample.key.to_vec()),
+            is_prefix: sample.is_prefix,
+            per_second: sample.weight as f64 * 1e6 / span.0 as f64,
+            partition: Some(sample.id.partition.0),
+        })
+    });
+    let own = hottest(own.filter(is_wanted), &login, LOCAL_COUNT_MAX);
     if extent.is_local() {
         return Json(serde_json::json!(own));
     }
-    let (answers, silent) = admin.gather(&format!("/keyspace/{}/hot", keyspace.0), own).await;
-    let mut rates: BTreeMap<(Vec<u8>, bool), f64> = BTreeMap::new();
-    for hot in answers.into_iter().flatten() {
-        *rates.entry((hot.key.0, hot.is_prefix)).or_default() += hot.per_second;
-    }
-    let all = rates.into_iter().map(|((key, is_prefix), per_second)| Hot {
-        key: OwnedWord(key),
-        is_prefix,
-        per_second,
-    });
-    Json(serde_json::json!({ "keys": hottest(all, &login, COUNT_MAX), "silent": silent }))
+    let query = partition.map(|partition| format!("?partition={partition}")).unwrap_or_default();
+    let (answers, silent) = admin.gather(&format!("/keyspace/{}/hot{query}", keyspace.0), own).await;
+    let keys = hottest(answers.into_iter().flatten().filter(is_wanted), &login, COUNT_MAX);
+    Json(serde_json::json!({ "keys": keys, "silent": silent }))
 }

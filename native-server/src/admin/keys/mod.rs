@@ -14,5 +14,6 @@ pub mod browse;
 pub mod console;
 pub mod hot_keys;
 pub mod key_changes;
+pub mod largest_keys;
 
 pub mod backup;

@@ -1,6 +1,7 @@
 //! The copies of one key on all members, for the picture of that key. Each member is asked for its own copy as stored.
 //! Asking repairs nothing, unlike a read.
 
+use crate::admin::http::query::Within;
 use crate::admin::state::Admin;
 use crate::api::percent::{percent_decode, percent_encode};
 use axum::Json;
@@ -8,6 +9,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use kvorum_core::base::KeyspaceId;
 use kvorum_core::base::{MemberId, from_hex, to_hex};
 use kvorum_core::data::Copies;
 use kvorum_core::node::Places;
@@ -59,11 +61,11 @@ impl Told {
 }
 
 /// `GET /copies/{key}`: what this node holds of a key, for another member.
-pub async fn copies(State(admin): State<Admin>, uri: Uri) -> Response {
-    let key = uri.path().strip_prefix("/copies/").and_then(percent_decode);
+pub async fn copies(State(admin): State<Admin>, Within(keyspace): Within, uri: Uri) -> Response {
+    let key = uri.path().split_once("/copies/").and_then(|(_, key)| percent_decode(key));
     match key {
         None => (StatusCode::BAD_REQUEST, "the key is not percent-encoded\n").into_response(),
-        Some(key) => match admin.copies(&key).await {
+        Some(key) => match admin.copies(keyspace, &key).await {
             Ok(copies) => Json(copies.iter().map(Told::of).collect::<Vec<_>>()).into_response(),
             Err(why) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}\n")).into_response(),
         },
@@ -71,9 +73,16 @@ pub async fn copies(State(admin): State<Admin>, uri: Uri) -> Response {
 }
 
 /// What all members that answer hold of a key, by their places.
-pub async fn copies_of(admin: &Admin, view: &View, places: &Places, key: &[u8]) -> Vec<(u32, Copies)> {
-    let path = format!("/copies/{}", percent_encode(key));
-    let (own, others) = tokio::join!(admin.copies(key), admin.ask_members(view, &path));
+pub async fn copies_of(
+    admin: &Admin,
+    view: &View,
+    places: &Places,
+    (keyspace, key): (KeyspaceId, &[u8]),
+) -> Vec<(u32, Copies)> {
+    // Older members have the route only without a keyspace.
+    let within = if keyspace.0 == 0 { String::new() } else { format!("/keyspace/{}", keyspace.0) };
+    let path = format!("{within}/copies/{}", percent_encode(key));
+    let (own, others) = tokio::join!(admin.copies(keyspace, key), admin.ask_members(view, &path));
     let mut held: Vec<(MemberId, Copies)> =
         own.into_iter().flatten().map(|copies| (view.me, copies)).collect();
     for (id, body) in others {

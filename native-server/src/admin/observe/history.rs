@@ -13,7 +13,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-const STEP: Duration = Duration::from_secs(5);
+/// `heat` has the same steps.
+pub const STEP: Duration = Duration::from_secs(5);
 const STEP_COUNT: usize = 180;
 
 /// What a node has counted, since its start or in one step.
@@ -114,19 +115,34 @@ fn points(histories: &[VecDeque<Counts>]) -> Vec<Point> {
     (0..longest.min(STEP_COUNT)).rev().map(point).collect()
 }
 
+/// With `by=node`, each member's own points are added.
+#[derive(Debug, Deserialize)]
+pub struct Split {
+    by: Option<String>,
+}
+
 /// `GET /history`.
 pub async fn history(
     State((admin, history)): State<(Admin, History)>,
     Query(extent): Query<Extent>,
+    Query(split): Query<Split>,
 ) -> Json<serde_json::Value> {
     let own = history.steps().clone();
     if extent.is_local() {
         return Json(serde_json::json!(own));
     }
-    let (histories, silent) = admin.gather("/history", own).await;
-    Json(serde_json::json!({
+    let (mut answers, silent) = admin.gather_named("/history", own).await;
+    answers.sort_by(|(one, _), (other, _)| one.cmp(other));
+    let (names, histories): (Vec<_>, Vec<_>) = answers.into_iter().unzip();
+    let mut answer = serde_json::json!({
         "step_seconds": STEP.as_secs(), "bounds_us": BOUNDS_US, "points": points(&histories), "silent": silent,
-    }))
+    });
+    if split.by.as_deref() == Some("node") {
+        let node =
+            |(name, own)| serde_json::json!({ "name": name, "points": points(std::slice::from_ref(own)) });
+        answer["nodes"] = names.iter().zip(&histories).map(node).collect();
+    }
+    Json(answer)
 }
 
 #[cfg(test)]

@@ -7,6 +7,8 @@ pub mod status;
 
 pub mod can_stop;
 pub mod history;
+
+pub mod heat;
 pub mod last_backup;
 pub mod metrics;
 pub mod slow_log;

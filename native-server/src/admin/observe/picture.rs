@@ -42,12 +42,16 @@ impl Pictures {
     }
 }
 
-/// `GET /picture`: the cluster, and if asked for (`node`, `key`) this node and what is known of a key.
+/// `GET /picture`: the cluster, and if asked for (`node`, `key`, `keyspace`) this node and what is known of a key.
 pub async fn picture(State(pictures): State<Pictures>, uri: Uri) -> Response {
     let asked = match Asked::read(uri.query().unwrap_or_default()) {
         Ok(asked) => asked,
         Err(message) => return bad(&message),
     };
+    let view = pictures.admin.shared.view();
+    if view.is_some_and(|view| view.topology.keyspace(KeyspaceId(asked.keyspace)).is_none()) {
+        return bad(&format!("there is no keyspace {}", asked.keyspace));
+    }
     Json(whole(&pictures, &asked).await).into_response()
 }
 
@@ -63,15 +67,16 @@ async fn whole(Pictures { admin, hub, differing, previews }: &Pictures, asked: &
     let view = admin.shared.view();
     let view = view.as_deref();
     let places = view.map(|view| Places::of(view)).unwrap_or_default();
-    let shards = admin.pictures(asked.key.as_deref()).await;
+    let asked_key = asked.key.as_deref().map(|key| (KeyspaceId(asked.keyspace), key));
+    let shards = admin.pictures(asked_key).await;
     let node = match view {
         Some(view) if asked.node => Some(node(admin, differing, view, &places, shards.clone()).await),
         _ => None,
     };
-    let key = match (view, &asked.key) {
+    let key = match (view, asked_key) {
         (Some(view), Some(key)) => {
             let held = copies_of(admin, view, &places, key).await;
-            let mut picture = json!(key_picture(view, &places, (KeyspaceId(0), key), &held));
+            let mut picture = json!(key_picture(view, &places, key, &held));
             if let Some(collection) = previews.of(admin, key, &held).await {
                 picture["collection"] = collection;
             }
@@ -86,6 +91,7 @@ async fn whole(Pictures { admin, hub, differing, previews }: &Pictures, asked: &
         "cluster": cluster(admin, hub, &shards).await,
         "node": node,
         "key": key,
+        "keyMode": view.and_then(|view| Some(view.topology.keyspace(KeyspaceId(asked.keyspace))?.mode)),
     })
 }
 
@@ -151,6 +157,7 @@ async fn node(
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Asked {
     key: Option<Vec<u8>>,
+    keyspace: u8,
     node: bool,
 }
 
@@ -173,6 +180,9 @@ impl Asked {
                     }
                     asked.key = Some(key);
                 }
+                "keyspace" => {
+                    asked.keyspace = value.parse().map_err(|_| "the keyspace is no number below 256")?
+                }
                 "node" => asked.node = value != "0",
                 _ => {}
             }
@@ -189,8 +199,8 @@ mod tests {
     fn a_query_names_any_key_but_a_huge_one() {
         let asked = |query: &str| Asked::read(query);
         assert_eq!(asked(""), Ok(Asked::default()));
-        assert_eq!(asked("node=1"), Ok(Asked { key: None, node: true }));
-        let key = |key: &[u8]| Ok(Asked { key: Some(key.to_vec()), node: false });
+        assert_eq!(asked("node=1"), Ok(Asked { key: None, node: true, keyspace: 0 }));
+        let key = |key: &[u8]| Ok(Asked { key: Some(key.to_vec()), node: false, keyspace: 0 });
         assert_eq!(asked("key=city%3AKR+Seoul&node=0"), key(b"city:KR Seoul"));
         assert_eq!(asked("key=%ff%00"), key(&[0xff, 0]));
         assert_eq!(asked("key="), key(b""));

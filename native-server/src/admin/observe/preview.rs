@@ -25,7 +25,7 @@ pub struct Previews(Arc<Mutex<Option<Last>>>);
 
 #[derive(Debug)]
 struct Last {
-    key: Vec<u8>,
+    key: (KeyspaceId, Vec<u8>),
     version: Version,
     /// A hash keeps its version when expired fields are removed.
     length: u64,
@@ -34,21 +34,26 @@ struct Last {
 
 impl Previews {
     /// `None` unless the newest of the copies is a collection. It has no elements if they cannot be read.
-    pub async fn of(&self, admin: &Admin, key: &[u8], held: &[(u32, Copies)]) -> Option<Value> {
+    pub async fn of(
+        &self,
+        admin: &Admin,
+        (keyspace, key): (KeyspaceId, &[u8]),
+        held: &[(u32, Copies)],
+    ) -> Option<Value> {
         let copies = held.iter().filter_map(|(_, copies)| Some((version_of(copies.own.as_ref()?), copies)));
         let (version, newest) = copies.max_by_key(|(version, _)| (version.stamp, version.index))?;
         let (kind, length) = newest.collection?;
         let read = async {
             let mut last = self.0.lock().await;
-            if last
-                .as_ref()
-                .is_none_or(|last| last.key != key || (last.version, last.length) != (version, length))
-            {
+            if last.as_ref().is_none_or(|last| {
+                (last.key.0, &last.key.1[..]) != (keyspace, key)
+                    || (last.version, last.length) != (version, length)
+            }) {
                 *last = Some(Last {
-                    key: key.into(),
+                    key: (keyspace, key.into()),
                     version,
                     length,
-                    elements: first_elements(admin, key).await?,
+                    elements: first_elements(admin, keyspace, key).await?,
                 });
             }
             last.as_ref().map(|last| last.elements.clone())
@@ -58,8 +63,8 @@ impl Previews {
     }
 }
 
-async fn first_elements(admin: &Admin, key: &[u8]) -> Option<Vec<Vec<String>>> {
-    let reply = admin.ask_one(KeyspaceId(0), page_op(key, &[], ELEMENT_COUNT)).await;
+async fn first_elements(admin: &Admin, keyspace: KeyspaceId, key: &[u8]) -> Option<Vec<Vec<String>>> {
+    let reply = admin.ask_one(keyspace, page_op(key, &[], ELEMENT_COUNT)).await;
     let Ok(Found::Collection(page)) = found_in(reply) else { return None };
     let texts = page.elements.iter().map(|words| {
         let more = (words.len() > WORD_COUNT_MAX).then(|| "…".to_owned());

@@ -103,30 +103,32 @@ impl Admin {
         self.look(compact).await
     }
     /// A picture of each shard, with a key's way through it, and the hints that it keeps.
-    pub async fn pictures(&self, key: Option<&[u8]>) -> Vec<(ShardPicture, Vec<HintCount>)> {
-        let key = key.map(Bytes::copy_from_slice);
-        if let Some(key) = &key {
-            self.load_blocks(key.clone()).await;
+    pub async fn pictures(&self, key: Option<(KeyspaceId, &[u8])>) -> Vec<(ShardPicture, Vec<HintCount>)> {
+        let key = key.map(|(keyspace, key)| (keyspace, Bytes::copy_from_slice(key)));
+        if let Some((keyspace, key)) = &key {
+            self.load_blocks(*keyspace, key.clone()).await;
         }
         let draw = move |shard: &mut Shard, disk: &Disk, tables: &Arc<ShardTables>| {
-            (shard.picture(key.as_deref(), disk, &mut tables.cache()), shard.hint_counts())
+            let key = key.as_ref().map(|(keyspace, key)| (*keyspace, &key[..]));
+            (shard.picture(key, disk, &mut tables.cache()), shard.hint_counts())
         };
         self.look(draw).await
     }
     /// What this node holds of a key; shards that hold nothing are left out.
-    pub async fn copies(&self, key: &[u8]) -> Result<Vec<Copies>, EngineError> {
+    pub async fn copies(&self, keyspace: KeyspaceId, key: &[u8]) -> Result<Vec<Copies>, EngineError> {
         let key = Bytes::copy_from_slice(key);
-        self.load_blocks(key.clone()).await;
+        self.load_blocks(keyspace, key.clone()).await;
         let found = self
-            .look(move |shard, disk, tables| shard.copies(KeyspaceId(0), &key, disk, &mut tables.cache()))
+            .look(move |shard, disk, tables| shard.copies(keyspace, &key, disk, &mut tables.cache()))
             .await;
         let mut held = found.into_iter().collect::<Result<Vec<_>, _>>()?;
         held.retain(|copies| copies.own.is_some() || !copies.hints.is_empty());
         Ok(held)
     }
     /// Brings the blocks of a key into the caches, so that no data thread waits for the disk when it looks at them.
-    async fn load_blocks(&self, key: Bytes) {
-        let reads = self.look(move |shard, _, tables| (shard.table_reads(&key), tables.clone())).await;
+    async fn load_blocks(&self, keyspace: KeyspaceId, key: Bytes) {
+        let reads =
+            self.look(move |shard, _, tables| (shard.table_reads(keyspace, &key), tables.clone())).await;
         let load =
             move || reads.iter().for_each(|(reads, tables)| reads.iter().for_each(|read| tables.load(read)));
         let _ = tokio::task::spawn_blocking(load).await;

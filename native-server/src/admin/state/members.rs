@@ -65,16 +65,29 @@ pub type Answer = Result<Bytes, String>;
 impl Admin {
     /// This node's answer and those of the other members to `path?local=1`, and the names of the members that gave none.
     pub async fn gather<T: DeserializeOwned>(&self, path: &str, own: T) -> (Vec<T>, Vec<String>) {
-        let (mut answers, mut silent) = (vec![own], Vec::new());
+        let (answers, silent) = self.gather_named(path, own).await;
+        (answers.into_iter().map(|(_, answer)| answer).collect(), silent)
+    }
+
+    /// The same with the name of the member before each answer. `path` may have a query.
+    pub async fn gather_named<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        own: T,
+    ) -> (Vec<(String, T)>, Vec<String>) {
+        let (mut answers, mut silent) = (vec![(self.shared.settings.name.clone(), own)], Vec::new());
         let Some(view) = self.shared.view() else { return (answers, silent) };
-        for (id, answer) in self.call_members(&view, Method::GET, &format!("{path}?local=1")).await {
+        let path = format!("{path}{}local=1", if path.contains('?') { '&' } else { '?' });
+        for (id, answer) in self.call_members(&view, Method::GET, &path).await {
+            let Some(name) = view.topology.member(id).map(|member| member.name.clone()) else { continue };
             match answer.ok().and_then(|body| serde_json::from_slice(&body).ok()) {
-                Some(answer) => answers.push(answer),
-                None => silent.extend(view.topology.member(id).map(|member| member.name.clone())),
+                Some(answer) => answers.push((name, answer)),
+                None => silent.push(name),
             }
         }
         (answers, silent)
     }
+
     /// Asks all other members the same; those that do not answer in time are left out.
     pub async fn ask_members(&self, view: &View, path: &str) -> Vec<(MemberId, Bytes)> {
         let answers = self.call_members(view, Method::GET, path).await;

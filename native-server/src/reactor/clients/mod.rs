@@ -1,11 +1,12 @@
 //! The Redis clients of a data thread, from their accept to their close.
 //!
 //! This part owns the connections and the lists of those that need attention. It puts requests for shards and events for
-//! tasks into the outbox. In the node's shared state it changes the list of clients, the counters, the slow log and the hot keys.
+//! tasks into the outbox. In the node's shared state it changes the list of clients, the counters and the slow log.
 //!
 //! `connection` has one client's socket, buffers and memory, and `dispatch` reads and plans its commands. `held` holds answers
 //! back until other members know of their commands. `invalidations` delivers to tracking clients, and `messages` to
 //! subscribers. `loading` answers while the node starts, and `stalls` watches clients that stop reading or sending.
+//! `slow_commands` chooses the entries of the slow log.
 
 mod connection;
 
@@ -16,13 +17,14 @@ mod messages;
 mod dispatch;
 
 mod loading;
+mod slow_commands;
 mod stalls;
 
 pub use connection::Connection;
 
 use super::context::{Context, TaskEvent};
-use super::node::{CONNECTION_COUNT_MAX, Caller, Mail, Source, bump};
-use crate::command::{AdminCallDone, ClientInfo, Interruption, Sampler, Session, SlowCommand};
+use super::node::{CONNECTION_COUNT_MAX, Caller, LongWork, Mail, Source, bump};
+use crate::command::{AdminCallDone, ClientInfo, Interruption, Session};
 use crate::host::keepalive::keep_alive;
 use crate::host::stream::{Stream, canonical};
 use crate::shared::budget::Account;
@@ -36,6 +38,7 @@ use kvorum_core::data::{Presence, Reply};
 use kvorum_core::ring::SlotMap;
 use loading::EarlyClients;
 use mio::Interest;
+use slow_commands::SlowCommands;
 use stalls::Stalls;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -53,7 +56,7 @@ pub struct Clients {
     dispatcher: Dispatcher,
     early: EarlyClients,
     stalls: Stalls,
-    sampler: Sampler,
+    slow_commands: SlowCommands,
     /// Connections that may have room now for a read or a task that had to wait.
     resumable: Vec<u32>,
     /// The epoch of the users that the rights of the clients were last compared with.
@@ -92,7 +95,10 @@ impl Clients {
 
     /// When [`Clients::run_timers`] is due. The ends of drains need no timer, because a thread never sleeps for long.
     pub fn wake_at(&self) -> Option<Micros> {
-        [self.dispatcher.held.wake_at(), self.stalls.due(), self.early.due()].into_iter().flatten().min()
+        [self.dispatcher.held.wake_at(), self.stalls.due(), self.early.due(), self.slow_commands.due()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// After a pause of the thread, marks the clients that have commands from before it.
@@ -118,6 +124,9 @@ impl Clients {
             }
         }
         self.early.wake(cx, &mut self.connections, &mut self.dispatcher);
+        if self.slow_commands.due().is_some_and(|due| due <= now) {
+            self.slow_commands.log_overdue(cx);
+        }
         if self.stalls.due().is_some_and(|due| due <= now) {
             self.stalls.check(cx, &mut self.connections, &mut self.dispatcher);
         }
@@ -466,6 +475,13 @@ impl Clients {
         }
     }
 
+    /// A command of the connection at `place`, or of the admin port, has worked for long. Its reply follows.
+    #[cold]
+    pub fn on_long_work(&mut self, cx: &Context<'_>, place: Option<u32>, long: LongWork) {
+        let connection = place.and_then(|place| self.connections.get(place as usize));
+        self.slow_commands.expect(cx.now, long, connection.map(|it| it.client.session.info.clone()));
+    }
+
     /// Counts the times of the commands that this turn has answered, with one reading of the clock for all.
     pub fn count_times(&mut self, cx: &mut Context<'_>) {
         if cx.answered.is_empty() {
@@ -473,25 +489,18 @@ impl Clients {
         }
         let (now, settings) = (cx.shared.clock.now(), &cx.shared.settings);
         let (times, slow_time) = (&cx.counters.request_times, settings.tuning.slow_time());
+        let mut is_any_slow = false;
         for timing in &cx.answered {
             let time = now.mono.since(timing.since);
             cx.counters.count_answer(timing, time);
             if let Some(family) = timing.family {
                 times[family as usize].add_alone(time.0);
             }
-            if time >= slow_time
-                && let Some(connection) = self.connections.get(timing.place as usize)
-            {
-                let client = connection.client.session.info.clone();
-                let command = SlowCommand { at: now.wall, time, summary: timing.summary, client };
-                settings.slow_log.add(command, settings.tuning.get().slow_count_max);
-            }
+            is_any_slow |= time >= slow_time;
         }
-        self.sampler.choose(now.mono, &cx.answered, |timing, weight| {
-            if let Some(connection) = self.connections.get(timing.place as usize) {
-                cx.shared.hot_keys.add(now.mono, connection.client.session.keyspace, &timing.summary, weight);
-            }
-        });
+        if is_any_slow {
+            self.slow_commands.log_answered(cx, &self.connections, now);
+        }
         cx.answered.clear();
     }
 

@@ -1,6 +1,7 @@
 //! The mailbox of a data thread, through which all other threads send it work. Sending wakes the thread.
 
 use super::ids::Port;
+use super::stats::LongWork;
 use super::transit::LargeReply;
 use crate::command::{AdminCall, AdminCallDone, Interruption};
 use crate::host::stream::Stream;
@@ -59,6 +60,8 @@ pub enum Mail {
     Replies(Vec<(RequestId, Reply)>),
     /// A large reply to one of its requests.
     LargeReply(LargeReply),
+    /// One of its requests has worked for long. The reply follows.
+    LongWork(Box<LongWork>),
     /// The budget has given room to the connection at this place.
     Room(u32),
     /// A client has come through that port, and may have waited.

@@ -45,5 +45,5 @@ pub use shard::{
     DiskWorkers, Query, Read, Readers, RowLimit, ShardDriver, ShardInbox, ShardMail, ShardTables, SharedShard,
 };
 pub use shared::{Events, LISTENING, READING, Shared, Stage};
-pub use stats::{Family, Stats, ThreadCounters, Timing};
+pub use stats::{Family, LongWork, Stats, ThreadCounters, Timing};
 pub use transit::COUNTED_BYTES;

@@ -9,7 +9,7 @@ use super::pause_watch::PauseWatch;
 use super::shard::{ShardMail, SharedShard};
 use super::stats::{Stats, ThreadCounters};
 use super::transit::Transit;
-use crate::command::{ClientInfo, CommandStats, HotKeys, NodeSettings, Row};
+use crate::command::{ClientInfo, CommandStats, NodeSettings, Row};
 use crate::host::clock::Clock;
 use crate::peer::{AddressBook, Greeting, Reach};
 use crate::shared::feed::event_classes;
@@ -66,8 +66,6 @@ pub struct Shared {
     pub counters: Vec<ThreadCounters>,
     /// Long transactions that wait for a worker.
     pub jobs: JobQueue,
-    /// A sample of the commands of all data threads.
-    pub hot_keys: HotKeys,
     /// Where the other members were last heard from.
     pub addresses: Arc<AddressBook>,
     /// Which of them hear this node, and which answer.
@@ -138,7 +136,6 @@ impl Shared {
             mailboxes: mailboxes.into(),
             counters,
             jobs: JobQueue::default(),
-            hot_keys: HotKeys::default(),
             admin_calls,
             confirmations: Confirmations::default(),
             done_thread_count: AtomicUsize::new(0),

@@ -5,8 +5,11 @@ use super::histogram::{Histogram, bump};
 use crate::command::{CommandStats, Row, Summary};
 use crate::host::resp::Replies;
 use kvorum_core::base::Micros;
+use kvorum_core::base::{KeyspaceId, PartitionId};
 use kvorum_core::command::Label;
+use kvorum_core::data::{LongTransaction, RequestId};
 use kvorum_core::data::{Op, Refusal};
+use kvorum_core::value::Transaction;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -42,6 +45,33 @@ impl Label for Timing {
 
     fn key(&self) -> Option<&[u8]> {
         self.summary.first_argument()
+    }
+}
+
+/// The work of a request that was too long for a data thread, as the slow log needs it.
+#[derive(Debug)]
+pub struct LongWork {
+    pub request: RequestId,
+    /// When that was made, on the monotonic clock.
+    pub came_at: Micros,
+    /// Its CPU time.
+    pub work: Micros,
+    /// This and the place are `None` for a script that runs without a journal.
+    pub transaction: Option<Transaction>,
+    pub place: Option<(KeyspaceId, PartitionId)>,
+}
+
+impl From<LongTransaction> for LongWork {
+    fn from(
+        LongTransaction { request, came_at, id: (partition, keyspace), transaction, work }: LongTransaction,
+    ) -> Self {
+        LongWork {
+            request,
+            came_at,
+            work,
+            transaction: Some(transaction),
+            place: Some((keyspace, partition)),
+        }
     }
 }
 

@@ -14,6 +14,7 @@ mod workers;
 pub use workers::submit_job;
 
 use super::context::Context;
+use super::node::LongWork;
 use super::node::{
     COUNTED_BYTES, Job, Mail, Query, Read, ShardDriver, ShardMail, SharedShard, Waiter, thread_of, waiter_of,
 };
@@ -50,6 +51,9 @@ pub trait Outputs {
     fn send(&mut self, cx: &Context<'_>, to: MemberId, message: &PeerMessage);
     /// A client of this thread has messages. They then leave together with the answer to the write that has caused them.
     fn wake(&mut self, cx: &Context<'_>, client: Address);
+
+    /// A request of this thread has worked for long.
+    fn report_long(&mut self, cx: &Context<'_>, long: LongWork);
 }
 
 pub struct Shards {
@@ -273,6 +277,10 @@ impl<O: Outputs> ShardTurn<'_, '_, O> {
                         }
                     }
                 }
+                Output::Long(long) => match thread_of(long.request) {
+                    thread if thread == self.cx.thread => self.outputs.report_long(self.cx, (*long).into()),
+                    thread => self.cx.shared.mailboxes[thread].send(Mail::LongWork(Box::new((*long).into()))),
+                },
                 Output::Control(word) => self.cx.out.control.push(told(word)),
                 Output::Relay(to, relay) => self.cx.out.tell_shard(to.0.into(), Input::Relay(relay)),
                 Output::Difference(keyspace, difference) => {

@@ -5,8 +5,11 @@
 
 use crate::command::local::ServerInfo;
 use crate::command::{CpuMeter, Lua};
+use crate::reactor::node::LongWork;
 use crate::reactor::node::{Job, Mail, ShardMail, ShardTables, Shared, thread_of};
+use kvorum_core::data::IN_PLACE_TIME;
 use kvorum_core::data::{ABANDONED_AFTER, Input, Refusal, Reply, Shard, StepJob, Tools};
+use kvorum_core::value::Meter;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -34,11 +37,17 @@ fn run(node: &Shared, job: Job) {
         Job::Local { job, id, came, is_abandoned } => {
             let is_dropped =
                 is_abandoned.load(Ordering::Relaxed) && came + ABANDONED_AFTER <= node.clock.now().mono;
+            let mut meter = CpuMeter::start();
             let reply = match is_dropped {
                 true => Reply::Refused(Refusal::ABANDONED),
                 false => job(node.settings.tuning.transaction_time()),
             };
-            node.mailboxes[thread_of(id)].send(Mail::LargeReply(node.transit.admit(id, reply)));
+            let (mailbox, work) = (&node.mailboxes[thread_of(id)], meter.time());
+            if work >= IN_PLACE_TIME {
+                let long = LongWork { request: id, came_at: came, work, transaction: None, place: None };
+                mailbox.send(Mail::LongWork(Box::new(long)));
+            }
+            mailbox.send(Mail::LargeReply(node.transit.admit(id, reply)));
         }
     }
 }

@@ -18,6 +18,7 @@ pub use listeners::Listeners;
 use super::clients::Clients;
 use super::context::{Context, ShardQueue};
 use super::flow::Reader;
+use super::node::LongWork;
 use super::node::{ControlStart, Mail, Port, Shared, Source, Stage, Waiter, bump, waiter_of};
 use super::peers::Peers;
 use super::shards::{Outputs, Shards};
@@ -80,13 +81,17 @@ pub struct DataThread<'a> {
     is_done: bool,
 }
 
-/// Asks the system whether the client of a request is still there.
-fn presence_of(clients: &Clients, tasks: &Tasks, id: RequestId) -> Presence {
-    let connection = match waiter_of(id) {
+/// Returns the place of the connection that has made a request.
+fn connection_of(tasks: &Tasks, id: RequestId) -> Option<u32> {
+    match waiter_of(id) {
         Waiter::Client { connection, .. } => Some(connection),
         Waiter::Task { task, .. } => tasks.connection_of(task),
-    };
-    connection.map_or(Presence::Unknown, |place| clients.presence_of(place))
+    }
+}
+
+/// Asks the system whether the client of a request is still there.
+fn presence_of(clients: &Clients, tasks: &Tasks, id: RequestId) -> Presence {
+    connection_of(tasks, id).map_or(Presence::Unknown, |place| clients.presence_of(place))
 }
 
 impl Outputs for (&mut Clients, &mut Peers, &Tasks) {
@@ -104,6 +109,10 @@ impl Outputs for (&mut Clients, &mut Peers, &Tasks) {
     }
     fn wake(&mut self, cx: &Context<'_>, client: crate::shared::recipient::Address) {
         self.0.on_messages(cx, client);
+    }
+
+    fn report_long(&mut self, cx: &Context<'_>, long: LongWork) {
+        self.0.on_long_work(cx, connection_of(self.2, long.request), long);
     }
 }
 
@@ -309,6 +318,9 @@ impl<'a> DataThread<'a> {
                 replies.into_iter().for_each(|(id, reply)| self.on_reply(id, Ok(reply)))
             }
             Mail::LargeReply(mut large) => self.on_reply(large.id, large.reply.take().ok_or(large.bytes)),
+            Mail::LongWork(long) => {
+                self.clients.on_long_work(cx, connection_of(&self.tasks, long.request), *long)
+            }
             Mail::Room(place) => self.clients.on_room(cx, place),
             Mail::Client(port, stream, address, paused) => {
                 match (port, self.clients.add(cx, stream, address, None, paused)) {

@@ -9,6 +9,7 @@ use crate::base::{Bug, MemberId, Members, Micros};
 use crate::data::calls::StepFacts;
 use crate::data::client::{Presence, Refusal};
 use crate::data::context::Context;
+use crate::data::io::{LongTransaction, Output};
 use crate::data::journal::caller::{Caller, Replier, Submission, Verdicts, refusal_for};
 use crate::data::journal::inbox::texts_of;
 use crate::data::journal::paxos::{Leadership, ReplyTo, candidates};
@@ -303,7 +304,8 @@ impl Request {
     }
 
     /// Replies to its clients, all of which have a verdict.
-    pub fn reply(self, cx: &mut Context, Answers { time_ms, verdicts, full }: Answers) -> Unanswered {
+    pub fn reply(self, cx: &mut Context, Answers { time_ms, verdicts, full, long }: Answers) -> Unanswered {
+        long.into_iter().for_each(|(index, work)| self.report_long(cx, index as usize, work));
         let (acks, stamp) =
             (cx.votes_needed(self.attempts.id.partition), Some(Stamp { hlc: self.stamp, member: cx.me() }));
         let replier =
@@ -328,5 +330,19 @@ impl Request {
             }
         }
         rest
+    }
+
+    /// Tells the driver of a long transaction, if its client still waits.
+    #[cold]
+    fn report_long(&self, cx: &mut Context, index: usize, work: Micros) {
+        let Some(through) = self.transactions.get(..=index) else { return };
+        let first = through.iter().rposition(|it| it.batch_bytes_max == 0).unwrap_or(0);
+        let Some(caller) = self.callers.get(first).copied().flatten().filter(Caller::is_client) else {
+            return;
+        };
+        let (id, transaction) =
+            ((self.attempts.id.partition, self.attempts.id.keyspace), through[index].clone());
+        let long = LongTransaction { request: caller.client, came_at: caller.came_at, id, transaction, work };
+        cx.out.push(Output::Long(Box::new(long)));
     }
 }

@@ -3,6 +3,7 @@
 use super::remembering::Remembering;
 use super::setting::Setting;
 use crate::base::{Bug, Micros, Sabotage};
+use crate::data::activity::Spent;
 use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::timing::{IN_JOB_TIME, IN_PLACE_TIME, TURN_TIME};
@@ -60,6 +61,12 @@ pub struct StepBuilder {
     /// [`FULL_BYTES`], or less for owners that lack space.
     full_bytes: u64,
     transaction_count: usize,
+    /// The size of those transactions.
+    request_bytes: u64,
+    /// So many of them had no room for their answers, and will be asked again.
+    repeated_count: usize,
+    /// Whether answers say which transactions were long. Only a job runs such ones.
+    tells_long: bool,
     /// What the meter showed at its first transaction.
     began_at: Option<Micros>,
     /// A transaction was left to another step, because it would have waited for the disk.
@@ -79,7 +86,7 @@ struct StoredAnswers {
 impl StoredAnswers {
     /// Returns their bytes. `all` are those of all answers.
     fn encode(&self, mut answers: Answers, all: &Bytes) -> Bytes {
-        if self.count == answers.verdicts.len() && self.left_out.is_empty() {
+        if self.count == answers.verdicts.len() && self.left_out.is_empty() && answers.long.is_empty() {
             return all.clone();
         }
         self.left_out.iter().for_each(|at| answers.verdicts[*at] = Verdict::Stopped(Stop::AnswerLost));
@@ -125,6 +132,7 @@ pub struct Built {
     pub removed_end_ms: u64,
     /// See [`WriteSet::timed_end_ms`].
     pub timed_end_ms: Option<u64>,
+    pub spent: Spent,
 }
 
 impl StepBuilder {
@@ -148,6 +156,9 @@ impl StepBuilder {
             answer_bytes: 0,
             full_bytes: FULL_BYTES,
             transaction_count: 0,
+            request_bytes: 0,
+            repeated_count: 0,
+            tells_long: is_job && cx.view().allows_protocol_7(),
             began_at: None,
             has_missed: false,
         }
@@ -171,7 +182,7 @@ impl StepBuilder {
         draft.version = Version { actor, stamp, index: 0 };
         draft.response_index.request = self.answers.len();
         let verdicts = Vec::with_capacity(request.transactions.len());
-        let mut answers = Answers { time_ms: draft.now_ms(), verdicts, full: Vec::new() };
+        let mut answers = Answers { time_ms: draft.now_ms(), verdicts, ..Answers::default() };
         // The verdicts up to the last change are stored. If the others are lost, their transactions are asked
         // again.
         let (mut stored_count, mut unstored_bytes) = (0, 0);
@@ -195,7 +206,7 @@ impl StepBuilder {
                 for (transaction, verdict) in next.iter().zip(together) {
                     let bytes = verdict.message_bytes();
                     batch_bytes = bytes + if transaction.batch_bytes_max == 0 { 0 } else { batch_bytes };
-                    self.count(bytes);
+                    self.count(transaction, bytes);
                     answers.verdicts.push(verdict);
                 }
                 (stored_count, unstored_bytes) = (answers.verdicts.len(), 0);
@@ -203,6 +214,7 @@ impl StepBuilder {
             }
             let step_bytes = draft.latest().bytes;
             draft.response_index.transaction = answers.verdicts.len();
+            let began_at = self.tells_long.then(|| draft.budget.time());
             let Some(verdict) = self.run(request, number, transaction, draft, interpreter) else { break };
             let (bytes, set) = (verdict.message_bytes(), draft.latest());
             let has_changed = matches!(verdict, Verdict::Done(_)) && set.bytes > 0;
@@ -217,9 +229,12 @@ impl StepBuilder {
             if !fits {
                 break;
             }
+            self.repeated_count += usize::from(matches!(verdict, Verdict::Stopped(Stop::AnswerTooLarge(_))));
             answers.verdicts.push(verdict);
             batch_bytes += bytes;
-            self.count(bytes);
+            self.count(transaction, bytes);
+            let time = began_at.map(|began_at| draft.budget.time().since(began_at));
+            answers.long.extend(time.filter(|time| *time >= IN_PLACE_TIME).map(|time| (number, time)));
             (stored_count, unstored_bytes) = if has_changed && is_done {
                 (answers.verdicts.len(), 0)
             } else if reads.leave_out(request, number as usize, &answers) {
@@ -250,7 +265,8 @@ impl StepBuilder {
     }
 
     /// Counts a transaction whose answer has so many bytes.
-    fn count(&mut self, answer_bytes: u64) {
+    fn count(&mut self, transaction: &Transaction, answer_bytes: u64) {
+        self.request_bytes += transaction.message_bytes();
         (self.answer_bytes, self.transaction_count) =
             (self.answer_bytes + answer_bytes, self.transaction_count + 1);
     }
@@ -325,7 +341,9 @@ impl StepBuilder {
         self.has_missed
     }
 
-    pub fn finish(mut self, draft: Draft<'_>, has_swept: bool) -> Built {
+    pub fn finish(mut self, mut draft: Draft<'_>, has_swept: bool) -> Built {
+        let count = self.transaction_count - self.repeated_count;
+        let spent = Spent::of(&mut draft, count, self.request_bytes + self.answer_bytes);
         let set = draft.finish();
         for watch in set.broken_watches() {
             self.answers[watch.request].0.verdicts[watch.transaction].fail_watch(watch.command);
@@ -348,6 +366,7 @@ impl StepBuilder {
             answers: encoded,
             removed_end_ms: set.removed_end_ms,
             timed_end_ms: set.timed_end_ms,
+            spent,
         }
     }
 }

@@ -22,6 +22,7 @@ pub use remembering::REMEMBERED_COUNT_MAX;
 use super::caller::Verdicts;
 use super::paxos::purpose_of;
 use super::upkeep::{Chores, Quotas};
+use crate::data::activity::Spent;
 use crate::data::context::Context;
 use crate::data::io::{StepJob, Tables};
 use crate::data::pending::Token;
@@ -146,14 +147,26 @@ impl Executor {
             None => (None, None, None),
         };
         let (setting, may_wait_for) = (Setting::of(cx, &self.quotas, id), |id| loads.may_wait_for(id));
-        let mut source = Source::new((cx, &mut self.unindexed), id, disk, &may_wait_for);
+        let mut source = Source::new((&mut *cx, &mut self.unindexed), id, disk, &may_wait_for);
         let mut draft = setting.draft(&mut source, setting.last().name, meter);
         (draft.only_reads, draft.seed) = (true, loads.seed());
         let mut verdicts = batch::run(transactions, &mut draft, interpreter);
         if verdicts.len() > 1 && stop_in(&verdicts) == Some(Stop::TooLong) {
             verdicts.pop(); // Its client asks again, and the reads before it need not wait for a job.
         }
-        (verdicts, draft.now_ms())
+        // A read without room for its answer is asked again. After any other stop the whole batch runs again.
+        let done_count = match stop_in(&verdicts) {
+            None => verdicts.len(),
+            Some(Stop::AnswerTooLarge(_)) => verdicts.len() - 1,
+            Some(_) => 0,
+        };
+        let (time_ms, spent) =
+            (draft.now_ms(), Spent::of_batch(&mut draft, transactions, &verdicts[..done_count]));
+        drop(draft);
+        if done_count > 0 {
+            cx.activity.add(cx.now().mono, id, spent);
+        }
+        (verdicts, time_ms)
     }
 
     /// Takes the short way of a sole owner: runs transactions whose records are in memory, and writes only
@@ -173,6 +186,7 @@ impl Executor {
         let mut draft = setting.draft(&mut source, name, None);
         draft.version = version;
         let mut verdicts = batch::run(transactions, &mut draft, None);
+        let spent = Spent::of_batch(&mut draft, transactions, &verdicts);
         let (time_ms, set) = (draft.now_ms(), draft.finish());
         if stop_in(&verdicts).is_some() {
             return None;
@@ -192,6 +206,7 @@ impl Executor {
                 Err(_) => {}
             }
         }
+        cx.activity.add(cx.now().mono, id, spent);
         Some((verdicts, time_ms))
     }
 

@@ -24,6 +24,7 @@ pub struct Setting {
     votes_needed: u8,
     events: EventClasses,
     seed: u64,
+    sample_shift: u32,
     key_bytes_max: u32,
     value_bytes_max: u32,
     step_bytes_max: u64,
@@ -46,6 +47,7 @@ impl Setting {
             votes_needed: cx.votes_needed(id.partition),
             events: EventClasses(cx.view().extension.settings.keyspace_events),
             seed,
+            sample_shift: cx.activity.sample_shift(),
             key_bytes_max: config.key_bytes_max,
             value_bytes_max: config.value_bytes_max,
             step_bytes_max: config.step_bytes_max,
@@ -84,8 +86,8 @@ impl Setting {
         draft.positions = [self.last, StepId { name, index: self.last.index + 1 }].map(StepId::position);
         draft.record_events(self.events);
         draft.budget = Budget::new(meter.map(|meter| meter as &mut dyn Meter));
-        let ends_at = draft.budget.time() + IN_PLACE_TIME;
-        draft.budget.end_at(ends_at);
+        draft.budget.begin(IN_PLACE_TIME);
+        draft.sampler.start(self.seed, self.sample_shift);
         draft
     }
 }
