@@ -101,7 +101,7 @@ export const frame = {
   asWritten: "as written: {kib} KiB",
   inFiles: "in files: {kib} KiB",
   compressed: "compressed: {kib} KiB",
-  reserve: "log and reserve",
+  reserve: "working space",
   diskFull: "Full: writes are refused. One machine is not enough.",
   flushed: "{key} was flushed",
   logDropped: "no longer needed",

@@ -100,7 +100,7 @@ export const words: LessonWords = {
     asWritten: "원래 크기: {kib}KiB",
     inFiles: "파일 크기: {kib}KiB",
     compressed: "압축 후: {kib}KiB",
-    reserve: "로그와 예비 공간",
+    reserve: "작업 공간",
     diskFull: "가득 차서 쓰기를 거절해요. 한 대로는 부족해요.",
     flushed: "{key} 플러시됨",
     logDropped: "이제 필요 없음",

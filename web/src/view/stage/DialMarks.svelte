@@ -9,7 +9,7 @@
   import { nameIn } from "../names.ts";
   import type { FigureDetail } from "./figure.ts";
 
-  let { layout, numerals, held, busy, figure }: {
+  let { layout, numerals, held, busy, figure, isClockwise }: {
     layout: StageLayout;
     /** Of the quarters. */
     numerals: readonly (Spot & { readonly text: string })[];
@@ -18,6 +18,7 @@
     /** Angles at which the walk stands; numerals make room for it. */
     busy: readonly number[];
     figure: FigureDetail | null;
+    isClockwise: boolean;
   } = $props();
   const scene = useScene();
 
@@ -28,8 +29,10 @@
   /** A name that is wider than its arc would run into its neighbours'. */
   const room = $derived(((layout.radius - layout.band / 2) * 2 * Math.PI) / count);
   const fits = (node: number): boolean => textWidth(nameIn(scene, node), 11, 700) + 4 <= room;
+  /** On a phone only the table has letters, for nothing else shows that it deals the partitions out. */
+  const hasLetters = $derived(!layout.compact || (!isClockwise && scene.mode === "simulated"));
   const shown = $derived(
-    isTracked ? [] : letters(layout, owners).filter((one) => held.has(one.partition) || figure !== null || (!layout.compact && (fits(one.node) || one.node === scene.selectedNode))),
+    isTracked ? [] : letters(layout, owners).filter((one) => held.has(one.partition) || figure !== null || (hasLetters && (fits(one.node) || one.node === scene.selectedNode))),
   );
   const free = $derived(numerals.filter((_, quarter) => !busy.some((angle) => Math.abs(turn(angle, quarter * 90)) < 6)));
   const ANCHORS = { start: "", middle: "mid-a", end: "end-a" } as const;

@@ -78,7 +78,7 @@
   {#if dial === "table"}
     <Dial {layout} selected={figure === null ? scene.selectedNode : null} />
     {#if walk && !walk.isFanned}<WalkArcs {layout} {walk} {owners} step={360 / partitions} />{/if}
-    <DialMarks {layout} {numerals} {held} {busy} {figure} />
+    <DialMarks {layout} {numerals} {held} {busy} {figure} {isClockwise} />
     {#if walk && key && figure === null}<Walk {layout} {walk} {key} />{/if}
   {/if}
   {#if hasNodes}<Links {layout} {points} {figure} part="mesh" />{/if}
