@@ -1,6 +1,7 @@
-/** Mounts the Overview and the Keys view on the node that served them. */
+/** Mounts the Overview, the Load view and the Keys view on the node that served them. */
 import { mount } from "svelte";
 import { Keys } from "./model/overview/keys.svelte.ts";
+import { Load } from "./model/overview/load.svelte.ts";
 import { Overview } from "./model/overview/overview.svelte.ts";
 import "./styles/font.css";
 import "./styles/tokens.css";
@@ -9,4 +10,4 @@ import "./styles/overview.css";
 import OverviewPage from "./view/overview/OverviewPage.svelte";
 
 const target = document.getElementById("app");
-if (target !== null) mount(OverviewPage, { target, props: { overview: new Overview(), keys: new Keys() } });
+if (target !== null) mount(OverviewPage, { target, props: { overview: new Overview(), load: new Load(), keys: new Keys() } });

@@ -8,8 +8,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { openLive, threeNodes } from "./e2e/cluster.mjs";
+import { openLive, startNodes, threeNodes } from "./e2e/cluster.mjs";
 import { act, launch, open, pass, passUntil, sceneOf, send, serve, shows, tabOf } from "./e2e/harness.mjs";
+import { startLoad } from "./e2e/skewed-load.mjs";
 import { takeFirstScreen } from "./first-screen-pictures.mjs";
 
 const OUT = fileURLToPath(new URL("../../docs/screenshots/", import.meta.url));
@@ -109,7 +110,7 @@ async function live(browser, shots) {
     const rows = Array.from({ length: 400_000 }, (_, index) => ({ key: `city:${String(index)}`, name: `city number ${String(index)}` }));
     const { sent } = await nodes[0].import(rows);
     for (const { name, page, close } of tabs) {
-      await shows(page, () => window.kvorum.scene.live.landed.length > 100);
+      await shows(page, () => window.kvorum.scene.live.heat.length > 100);
       await page.waitForTimeout(1_000);
       await page.screenshot({ path: join(OUT, `${name}.png`) });
       console.log(name);
@@ -158,6 +159,29 @@ async function overview(browser, shots) {
       console.log(name);
     }
   } finally {
+    await Promise.all(nodes.map((node) => node.stop()));
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+const LOAD = [{ name: "load-light", theme: "light", width: 1280, height: 720 }];
+
+/** Five nodes have served an uneven load for some minutes, and its hottest partition is open. */
+async function load(browser, [{ name, ...options }]) {
+  const folder = await mkdtemp(join(tmpdir(), "kvorum-pictures-"));
+  const nodes = await startNodes(5, folder, ["--mode", "strong"]);
+  const endLoad = startLoad(nodes, 0, 1_290);
+  try {
+    const { page, close } = await tabOf(browser, options);
+    await page.waitForTimeout(200_000);
+    await page.goto(`http://${nodes[0].admin}/overview.html#load`);
+    await page.locator("[data-heat] tbody a").first().click();
+    await page.waitForTimeout(1_500);
+    await page.screenshot({ path: join(OUT, `${name}.png`) });
+    await close();
+    console.log(name);
+  } finally {
+    await endLoad();
     await Promise.all(nodes.map((node) => node.stop()));
     await rm(folder, { recursive: true, force: true });
   }
@@ -212,6 +236,7 @@ try {
   }
   if (chosen(LIVE).length > 0) await live(browser, chosen(LIVE));
   if (chosen(OVERVIEW).length > 0) await overview(browser, chosen(OVERVIEW));
+  if (chosen(LOAD).length > 0) await load(browser, LOAD);
 } finally {
   await browser.close();
   await site.close();

@@ -1,4 +1,5 @@
-/** The routes of the serving node that the Overview and the Keys view use; web/ROUTES.md describes them. */
+/** The routes of the serving node that the Overview, the Load view and the Keys view use; web/ROUTES.md describes them. */
+import { type Heat, type Measure, heat } from "./heat.ts";
 import { isRecord } from "./json.ts";
 import { type Read, amount, flag, list, maybe, object, oneOf, orNull, text } from "./readers.ts";
 import { type DatabaseSize, sizes } from "./sizes.ts";
@@ -60,24 +61,49 @@ export interface History {
   bounds_us: number[];
   /** The oldest first. `p50` and `p99` are indexes into `bounds_us`, or its length for more than the last bound. */
   points: { requests: number; errors: number; p50: number | null; p99: number | null; members: number }[];
+  /** The points of each member. */
+  nodes: { name: string; points: History["points"] }[];
   silent: string[];
 }
 
+export interface SlowCommand {
+  node: string;
+  age_ms: number;
+  took_us: number;
+  words: Word[];
+  client: string | null;
+  /** `null`: it has mostly waited, and then its database, partition and key are not known either. */
+  work_us: number | null;
+  keyspace: number | null;
+  partition: number | null;
+  key: Word | null;
+  /** So many more commands have waited with it. */
+  others: number;
+}
+
 export interface SlowLog {
-  commands: { node: string; age_ms: number; took_us: number; words: Word[]; client: string | null }[];
+  commands: SlowCommand[];
   silent: string[];
 }
 
 export interface CanStop {
   partition_count: number;
   missing: { name: string; why: string }[];
+  /** Pairs of members that do not hear each other. */
+  broken_links: string[][];
   /** One for each member. */
   stops: { names: string[]; can_stop: boolean; refused_partitions: number[]; has_majority: boolean }[];
 }
 
 export interface HotKeys {
-  keys: { key: Word; is_prefix: boolean; per_second: number }[];
+  keys: { key: Word; is_prefix: boolean; per_second: number; partition: number | null }[];
   silent: string[];
+}
+
+export interface LargestKeys {
+  keys: { key: Word; type: string; length: number; bytes: number }[];
+  cursor: number | null;
+  progress: number;
 }
 
 export interface KeyRow {
@@ -140,22 +166,33 @@ const clusterStatus = object<ClusterStatus>({
   partition_count: maybe(amount),
   moving: maybe(amount),
 });
+const points = list(object<Item<History["points"]>>({ requests: amount, errors: amount, p50: count, p99: count, members: amount }));
 const history = object<History>({
   step_seconds: amount,
   bounds_us: list(amount),
-  points: list(object<Item<History["points"]>>({ requests: amount, errors: amount, p50: count, p99: count, members: amount })),
+  points,
+  nodes: (value, path) => list(object<Item<History["nodes"]>>({ name: text, points }))(value ?? [], path),
   silent: names,
 });
 const slowLog = object<SlowLog>({
-  commands: list(object<Item<SlowLog["commands"]>>({ node: text, age_ms: amount, took_us: amount, words: list(word), client: orNull(text) })),
+  commands: list(object<SlowCommand>({
+    node: text, age_ms: amount, took_us: amount, words: list(word), client: orNull(text),
+    work_us: count, keyspace: count, partition: count, key: orNull(word), others: amount,
+  })),
   silent: names,
 });
 const canStop = object<CanStop>({
   partition_count: amount,
   missing: list(object<Item<CanStop["missing"]>>({ name: text, why: text })),
+  broken_links: list(names),
   stops: list(object<Item<CanStop["stops"]>>({ names, can_stop: flag, refused_partitions: list(amount), has_majority: flag })),
 });
-const hotKeys = object<HotKeys>({ keys: list(object<Item<HotKeys["keys"]>>({ key: word, is_prefix: flag, per_second: amount })), silent: names });
+const hotKeys = object<HotKeys>({ keys: list(object<Item<HotKeys["keys"]>>({ key: word, is_prefix: flag, per_second: amount, partition: count })), silent: names });
+const largestKeys = object<LargestKeys>({
+  keys: list(object<Item<LargestKeys["keys"]>>({ key: word, type: text, length: amount, bytes: amount })),
+  cursor: count,
+  progress: amount,
+});
 const keyRow = object<KeyRow>({ key: word, type: text, length: count, expires_at_ms: count });
 const keyPage = object<KeyPage>({ keys: list(keyRow), now_ms: amount, progress: amount, cursor: orNull(text) });
 const version = object<Version>({ dot: text, stamp_ms: amount, live: flag, value_bytes: amount, type: maybe(text), length: maybe(amount) });
@@ -228,10 +265,16 @@ async function write(method: "PUT" | "DELETE", path: string): Promise<Outcome> {
 
 export const admin = {
   status: (): Promise<Answer<ClusterStatus>> => askStatus("status?brief=1", clusterStatus),
-  history: (): Promise<Answer<History>> => askStatus("history", history),
+  history: (isByNode: boolean): Promise<Answer<History>> => askStatus(isByNode ? "history?by=node" : "history", history),
   slowLog: (): Promise<Answer<SlowLog>> => askStatus("slowlog", slowLog),
   canStop: (): Promise<Answer<CanStop>> => askStatus("can-stop", canStop),
-  hotKeys: (database: number): Promise<Answer<HotKeys>> => askStatus(`keyspace/${String(database)}/hot`, hotKeys),
+  heat: (database: number, measure: Measure): Promise<Answer<Heat>> => askStatus(`keyspace/${String(database)}/heat?measure=${measure}`, heat),
+  hotKeys: (database: number, partition: number | null): Promise<Answer<HotKeys>> =>
+    askStatus(`keyspace/${String(database)}/hot${partition === null ? "" : `?partition=${String(partition)}`}`, hotKeys),
+  slowLogOf: (database: number, partition: number): Promise<Answer<SlowLog>> =>
+    askStatus(`slowlog?keyspace=${String(database)}&partition=${String(partition)}`, slowLog),
+  largestKeys: (database: number, partition: number, cursor: number): Promise<Answer<LargestKeys>> =>
+    ask(`keyspace/${String(database)}/largest?partition=${String(partition)}&cursor=${String(cursor)}`, largestKeys),
   keys: (database: number, by: "prefix" | "pattern", query: string, type: string, cursor: string): Promise<Answer<KeyPage>> =>
     ask(`keyspace/${String(database)}/keys?${by}=${percentEncoded(query)}&type=${type}&details=1&cursor=${cursor}`, keyPage),
   /** `bytes` is the size of a string's page. */

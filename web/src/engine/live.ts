@@ -2,6 +2,7 @@
  * One event stream and one poll of pictures per member of a live cluster. Read only; lost connections are tried again,
  * and members that a picture names are attached to as they appear.
  */
+import { type Heat, RECENT_STEP_COUNT, heat } from "./heat.ts";
 import { isRecord } from "./json.ts";
 import { NODE_COUNT_MAX } from "./limits.ts";
 import type { LiveParts, Socket } from "./live-parts.ts";
@@ -17,6 +18,8 @@ const ANSWER_MS_MAX = 2_000;
 const STATUS_MS = 1_000;
 /** The node waits for members that hang before it answers. */
 const STATUS_ANSWER_MS_MAX = 4_000;
+/** Between an answer of `/heat` and the next question. Its steps are twice as long. */
+const HEAT_MS = 2_500;
 /** So long may an event stream take to begin: a policy of the page may keep it from ever doing so, without a word. */
 const OPENING_MS_MAX = 4_000;
 /** Bytes of a message: a snapshot of 16,384 partitions is under a megabyte. */
@@ -30,6 +33,7 @@ export type LivePost =
   | { kind: "pictures"; address: string; pictures: Pictures; key: string | null; atMs: number }
   /** `null`: the member that was asked did not answer. */
   | { kind: "status"; status: Status | null; atMs: number }
+  | { kind: "heat"; database: number; heat: Heat | null; atMs: number }
   | { kind: "lost"; address: string; atMs: number; retryAtMs: number }
   /** It is no member any more, or has another address now. */
   | { kind: "left"; address: string; atMs: number }
@@ -60,12 +64,14 @@ export class LiveEngine {
   readonly #parts: LiveParts;
   readonly #listener: (post: LivePost) => void;
   readonly #members = new Map<string, Member>();
-  #selected: { key: string | null; node: string | null } = { key: null, node: null };
+  #selected: { key: string | null; node: string | null; database: number } = { key: null, node: null, database: 0 };
   #cancelPoll: (() => void) | null = null;
   /** When `/status` is asked next; `Infinity` while a question is open. */
   #statusDueMs = 0;
   /** Counts questions without an answer: after each, the next member is asked. */
   #statusMisses = 0;
+  /** When `/heat` is asked next; `Infinity` while a question is open. */
+  #heatDueMs = 0;
   #isClosed = false;
   /** The latest that a picture had: what an older one says of who is a member is not believed. */
   #epoch = 0;
@@ -85,8 +91,9 @@ export class LiveEngine {
   }
 
   /** Pictures of this key and node come from the next poll on, which is at once. */
-  select(key: string | null, node: string | null): void {
-    this.#selected = { key, node };
+  select(key: string | null, node: string | null, database = 0): void {
+    if (database !== this.#selected.database && this.#heatDueMs !== Infinity) this.#heatDueMs = 0;
+    this.#selected = { key, node, database };
     for (const member of this.#members.values()) void this.#poll(member);
   }
 
@@ -242,14 +249,34 @@ export class LiveEngine {
     this.#cancelPoll = this.#parts.later(POLL_MS, () => {
       for (const member of this.#members.values()) if (member.isAttached) void this.#poll(member);
       void this.#pollStatus();
+      void this.#pollHeat();
       if (!this.#isClosed) this.#pollLater();
     });
   }
 
-  /** One member answers for all. No member relays `/status`, so it must be one that the browser reaches itself. */
-  async #pollStatus(): Promise<void> {
+  /** The member that answers for all. None relays `/status` or `/heat`, so it must be one that the browser reaches itself. */
+  #answering(): Member | undefined {
     const direct = [...this.#members.values()].filter(({ isAttached, isRelayed }) => isAttached && !isRelayed);
-    const member = direct[this.#statusMisses % direct.length];
+    return direct[this.#statusMisses % direct.length];
+  }
+
+  async #pollHeat(): Promise<void> {
+    const [member, { database }] = [this.#answering(), this.#selected];
+    if (member === undefined || this.#parts.wallMs() < this.#heatDueMs) return;
+    this.#heatDueMs = Infinity;
+    const url = this.#urlOf(member, "http", `/keyspace/${String(database)}/heat?steps=${String(RECENT_STEP_COUNT)}`);
+    const found = await this.#parts
+      .fetchJson(url, STATUS_ANSWER_MS_MAX)
+      .then((answer) => (answer.kind === "json" ? heat(answer.value, "heat") : null))
+      .catch(() => null);
+    if (this.#isClosed) return;
+    const atMs = this.#parts.wallMs();
+    this.#heatDueMs = database === this.#selected.database ? atMs + HEAT_MS : 0;
+    this.#listener({ kind: "heat", database, heat: found, atMs });
+  }
+
+  async #pollStatus(): Promise<void> {
+    const member = this.#answering();
     if (member === undefined || this.#parts.wallMs() < this.#statusDueMs) return;
     this.#statusDueMs = Infinity;
     const url = this.#urlOf(member, "http", "/status");
@@ -267,9 +294,10 @@ export class LiveEngine {
   async #poll(member: Member): Promise<void> {
     if (member.isPolled || member.isRefused || this.#isClosed) return;
     member.isPolled = true;
-    const { key, node } = this.#selected;
+    const { key, node, database } = this.#selected;
     const query = new URLSearchParams();
     if (key !== null) query.set("key", key);
+    if (key !== null && database !== 0) query.set("keyspace", String(database));
     if (node !== null && node === member.node) query.set("node", "1");
     try {
       const answer = await this.#parts.fetchJson(this.#urlOf(member, "http", `/picture?${query.toString()}`), ANSWER_MS_MAX);
@@ -282,7 +310,8 @@ export class LiveEngine {
         return;
       }
       const read = pictures(answer.value, "picture");
-      this.#listener({ kind: "pictures", address: member.address, pictures: read, key, atMs });
+      const isOfDatabase = database === this.#selected.database && (database === 0 || read.keyMode !== undefined);
+      this.#listener({ kind: "pictures", address: member.address, pictures: read, key: isOfDatabase ? key : null, atMs });
       if (read.cluster !== null && member.isAttached) this.#meet(read.cluster);
     } catch {
       // The event stream says that the connection is lost; a picture that did not come is asked for again.

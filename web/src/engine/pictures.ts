@@ -153,12 +153,15 @@ export interface Pictures {
   cluster: ClusterPicture | null;
   node: NodePicture | null;
   key: KeyPicture | null;
+  /** The mode of the key's database. Older members do not tell it, and know only database 0. */
+  keyMode?: string;
 }
 
 export const pictures = object<Pictures>({
   cluster: orNull(clusterPicture),
   node: orNull(nodePicture),
   key: orNull(keyPicture),
+  keyMode: maybe(text),
 });
 
 /** The first message of an event stream. */
@@ -192,6 +195,7 @@ export interface Status {
   problems?: Problem[];
   standalone?: boolean;
   single_databases?: number[];
+  databases?: { id: number; mode: string }[];
   sizes?: [string, DatabaseSize][];
   nodes: { name: string; answers: boolean; leaving: boolean; refusing: string | null }[];
 }
@@ -199,6 +203,7 @@ export interface Status {
 export const status = object<Status>({
   standalone: maybe(flag),
   single_databases: maybe(list(amount)),
+  databases: maybe(list(object<{ id: number; mode: string }>({ id: amount, mode: text }))),
   sizes: maybe(sizes),
   problems: maybe(list(object<Problem>({ code: text, severity: text, message: text, next_step: text }))),
   nodes: list(object<Status["nodes"][number]>({ name: text, answers: flag, leaving: flag, refusing: orNull(text) })),

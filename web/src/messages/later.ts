@@ -270,6 +270,9 @@ export const later = {
   "live.address": "Admin address of a node",
   "live.attach": "Attach",
   "live.sibling": "Look up a key",
+  "live.database": "Database",
+  "live.hottest": "Hottest partitions",
+  "live.partition": "Partition {partition}",
 
   "sheet.request": "Request",
   "sheet.members": "Members",

@@ -491,6 +491,7 @@ class PageApp implements App {
         this.#fieldTrouble = null;
       },
       selectKey: (key) => this.#selectKey(key),
+      selectDatabase: (database) => this.#attached?.selectDatabase(database),
       selectNode: (node) => this.#select(this.#session.shown.selectedKey, node),
       follow: (request) => this.#session.follow(request),
       setView: (view) => {

@@ -82,11 +82,17 @@ export class Attached implements Session {
     this.#select();
   }
 
+  selectDatabase(database: number): void {
+    this.shown.selectedDatabase = database;
+    this.#select();
+  }
+
   #select(): void {
     if (this.#inside === null) return;
     const { engine, model } = this.#inside;
     const [key, node] = [this.shown.selectedKey, this.shown.selectedNode];
-    engine.select(key, node === null ? null : (this.shown.picture?.nodes[node]?.name ?? null));
+    model.selectDatabase(this.shown.selectedDatabase);
+    engine.select(key, node === null ? null : (this.shown.picture?.nodes[node]?.name ?? null), this.shown.selectedDatabase);
     this.shown.keyPicture = model.keyPicture(key);
     this.shown.nodePicture = model.nodePicture(node);
   }

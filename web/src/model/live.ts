@@ -6,6 +6,7 @@
  * takes is not.
  */
 import type { ClusterPicture, CopyPicture, KeyPicture, NodePicture, NodeSummary } from "kvorum";
+import { rateOf } from "../engine/heat.ts";
 import { areSame } from "../engine/lists.ts";
 import type { LivePost } from "../engine/live.ts";
 import type { Status } from "../engine/pictures.ts";
@@ -26,8 +27,7 @@ const STALE_MS = 2_500;
 /** An answer of `/status` that is older says nothing about now. */
 const REPORT_MS_MAX = 6_000;
 const FLIGHT_COUNT_MAX = 300;
-const LANDED_MS = 1_000;
-const LANDED_COUNT_MAX = 500;
+
 const DENSITY_SECONDS = 60;
 /** Arrivals that were told of before their sending; of most the sending was. */
 const ARRIVAL_COUNT_MAX = 1_000;
@@ -70,7 +70,7 @@ interface Held {
   requests: RequestModel[];
   marks: TimelineMark[];
   picture: ClusterPicture | null;
-  counted: Pick<LiveFacts, "landed" | "density" | "wallMs" | "keys">;
+  counted: Pick<LiveFacts, "heat" | "density" | "wallMs" | "keys">;
 }
 
 export class LiveModel {
@@ -91,7 +91,9 @@ export class LiveModel {
   #flights: Flight[] = [];
   /** Counts them: the numbers of messages need 64 bits. */
   #flightId = 0;
-  #landed: LiveFacts["landed"] = [];
+  #heat: LiveFacts["heat"] = [];
+  /** Whose heat and keys are shown. */
+  #database = 0;
   #density: number[] = [];
   #densitySecond = 0;
   #lastDown: LiveFacts["lastDown"] = null;
@@ -102,7 +104,8 @@ export class LiveModel {
   #picture: ClusterPicture | null = null;
   #report: { status: Status; atMs: number } | null = null;
   #isOneRedis = false;
-  #isSingle = true;
+  #singleDatabases: readonly number[] | null = null;
+  #databases: LiveFacts["databases"] = [];
   #isHeld = false;
   #held: Held | null = null;
 
@@ -132,14 +135,15 @@ export class LiveModel {
       silent: nodes.flatMap(({ name }, place) => (fresh.has(name) ? [] : [place])),
       report: report !== null && attached.length > 0 && this.#wallMs - report.atMs <= REPORT_MS_MAX ? report.status : null,
       isOneRedis: this.#isOneRedis,
-      isSingle: this.#isSingle,
+      isSingle: this.#singleDatabases?.includes(this.#database) ?? true,
+      databases: this.#databases,
       lastDown: this.#lastDown,
       ...(this.#held?.counted ?? this.#counted()),
     };
   }
 
   #counted(): Held["counted"] {
-    return { landed: this.#landed, density: this.#density, wallMs: this.#wallMs, keys: keyCount(this.#picture, this.#heard().map(({ node }) => node)) };
+    return { heat: this.#heat, density: this.#density, wallMs: this.#wallMs, keys: keyCount(this.#picture, this.#heard().map(({ node }) => node)) };
   }
 
   /** Where the cluster can be found again: who answers now, then who may. */
@@ -232,16 +236,20 @@ export class LiveModel {
 
   // --- what is told ---
 
+  /** Forgets the heat and the keys of the database before. */
+  selectDatabase(database: number): void {
+    if (database === this.#database) return;
+    [this.#database, this.#heat] = [database, []];
+    if (this.#held !== null) this.#held.counted.heat = [];
+    for (const member of this.#members.values()) member.askedKey = null;
+  }
+
   tick(wallMs: number): void {
     this.#wallMs = wallMs;
     this.#beganMs ??= wallMs;
     const nowUs = this.#pageUs(wallMs);
     if (this.#flights.some((flight) => flight.arrivesUs < nowUs)) {
       this.#flights = this.#flights.filter((flight) => flight.arrivesUs >= nowUs);
-    }
-    const first = this.#landed[0];
-    if (first !== undefined && first.atMs < wallMs - LANDED_MS) {
-      this.#landed = this.#landed.filter((one) => one.atMs >= wallMs - LANDED_MS);
     }
     const second = Math.floor(wallMs / 1_000);
     if (this.#densitySecond === 0) this.#densitySecond = second;
@@ -280,8 +288,16 @@ export class LiveModel {
       case "status":
         this.#report = post.status === null ? null : { status: post.status, atMs: post.atMs };
         this.#isOneRedis = post.status?.standalone ?? this.#isOneRedis;
-        this.#isSingle = post.status?.single_databases?.includes(0) ?? this.#isSingle;
+        this.#singleDatabases = post.status?.single_databases ?? this.#singleDatabases;
+        this.#databases = post.status?.databases ?? this.#databases;
         return;
+      case "heat": {
+        if (post.database !== this.#database) return;
+        const { partitions = [], step_seconds: seconds = 1 } = post.heat ?? {};
+        const rates = partitions.map(({ partition, values }) => ({ partition, rate: rateOf(values, seconds) }));
+        this.#heat = rates.filter(({ rate }) => rate > 0).sort((one, other) => other.rate - one.rate);
+        return;
+      }
       case "dropped":
         return;
       case "lost": {
@@ -322,10 +338,10 @@ export class LiveModel {
   #onPictures(post: Extract<LivePost, { kind: "pictures" }>): void {
     const member = this.#members.get(post.address);
     if (member === undefined || !member.isAttached) return;
-    const { cluster, node, key } = post.pictures;
+    const { cluster, node, key, keyMode } = post.pictures;
     if (cluster !== null) this.#onMemberPicture(member, cluster, post.atMs);
     member.nodePicture = node;
-    member.keyPicture = key !== null && member.picture?.keyspace.mode === "strong" ? withoutStandIns(key) : key;
+    member.keyPicture = key !== null && (keyMode ?? member.picture?.keyspace.mode) === "strong" ? withoutStandIns(key) : key;
     member.askedKey = post.key;
     this.#compose();
   }
@@ -389,10 +405,6 @@ export class LiveModel {
       case "lost":
         event.from = this.#history.placeOf(event.from);
         event.to = this.#history.placeOf(event.to);
-        return;
-      case "cellMerged":
-        if (!event.changed) return;
-        this.#landed = [...this.#landed, { partition: event.partition, atMs }].slice(-LANDED_COUNT_MAX);
         return;
       case "suspected":
         return this.#onSuspected(event);

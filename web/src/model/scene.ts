@@ -135,10 +135,12 @@ export interface LiveFacts {
   report: Status | null;
   /** It was created with `--mode redis`. */
   isOneRedis: boolean;
-  /** Its database 0 is single, or it has not said. */
+  /** The selected database is single, or the cluster has not said. */
   isSingle: boolean;
-  /** Partitions of keys written in the last second. */
-  landed: { partition: number; atMs: number }[];
+  /** None until it has said. */
+  databases: readonly { id: number; mode: string }[];
+  /** Commands a second in the partitions of the selected database that have any, the hottest first. */
+  heat: readonly { partition: number; rate: number }[];
   /** Events in each second of the last minute, the latest last; fewer when it was not attached so long. */
   density: number[];
   lastDown: { node: number; reporters: number[]; atMs: number; apartMs: number; backAfterMs: number | null } | null;
@@ -261,6 +263,8 @@ export interface Actions {
   console(): Promise<Console>;
   setDraft(part: Partial<Scene["draft"]>): void;
   selectKey(key: string | null): void;
+  /** Shows the heat of this database of a live cluster, and looks keys up in it. */
+  selectDatabase(database: number): void;
   selectNode(node: number | null): void;
   follow(request: number | null): void;
   setView(view: Scene["view"]): void;

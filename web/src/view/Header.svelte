@@ -12,7 +12,7 @@
 <header class="top">
   <a class="brand" href={t("nav.essayFile")} title={t("nav.essay")}><Logo /><b lang="en">{t("app.name")}</b></a>
   <nav class="tabs" aria-label={t("nav.views")}>
-    {#if live}<a href="//{live.address}/overview.html">{t("nav.overview")}</a><a href="//{live.address}/overview.html#keys">{t("nav.keys")}</a><a href="//{live.address}/overview.html#console">{t("nav.console")}</a>{/if}
+    {#if live}<a href="//{live.address}/overview.html">{t("nav.overview")}</a><a href="//{live.address}/overview.html#load">{t("nav.load")}</a><a href="//{live.address}/overview.html#keys">{t("nav.keys")}</a><a href="//{live.address}/overview.html#console">{t("nav.console")}</a>{/if}
     <button type="button" class={{ on: scene.view === "cluster" }} aria-current={scene.view === "cluster" ? "page" : undefined} onclick={() => actions.setView("cluster")}>{t("nav.cluster")}</button>
     <button type="button" class={{ on: scene.view === "request" }} aria-current={scene.view === "request" ? "page" : undefined} aria-keyshortcuts="R" onclick={() => actions.setView("request")}>{t("nav.request")}</button>
     {#if scene.mode === "simulated"}<button type="button" class={{ on: ui.tab === "console" }} aria-pressed={ui.tab === "console"} aria-keyshortcuts="K" onclick={() => ui.toggleConsole()}>{t("nav.console")}</button>{/if}

@@ -5,7 +5,7 @@ import { ui } from "./ui.svelte.ts";
 /** A live cluster with `--mode redis` has databases, and no hints or siblings. */
 export const isOneRedis = ({ live }: Scene): boolean => live?.isOneRedis === true;
 
-/** Such a cluster has slots only once its database 0 is sharded. */
+/** Such a cluster has slots only in a database that is sharded. */
 export const hasSlots = (scene: Scene): boolean => !isOneRedis(scene) || scene.live?.isSingle === false;
 
 /** The playground has only the cluster, a request and the faults, until the reader asks for all controls. */

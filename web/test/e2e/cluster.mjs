@@ -95,22 +95,24 @@ export async function threeGuarded(folder, password) {
   return nodes;
 }
 
-/** Three that know each other and hold their partitions. */
-export async function threeNodes(folder, flags = []) {
-  const ports = await freePorts(9);
+/** Nodes that know each other and hold their partitions. */
+export async function startNodes(count, folder, flags = []) {
+  const ports = await freePorts(3 * count);
   const nodes = [];
-  for (const [index, name] of ["n1", "n2", "n3"].entries()) {
-    nodes.push(new Node(name, folder, ports.slice(index * 3, index * 3 + 3), nodes[0] ?? null, flags));
+  for (let index = 0; index < count; index++) {
+    nodes.push(new Node(`n${String(index + 1)}`, folder, ports.slice(index * 3, index * 3 + 3), nodes[0] ?? null, flags));
     nodes[index].start();
   }
   const deadline = Date.now() + PATIENCE_MS;
-  const isReady = (status) => status?.nodes?.length === 3 && status.nodes.every((node) => String(node.state).toLowerCase() === "up" && node.answers) && status.moving === 0;
+  const isReady = (status) => status?.nodes?.length === count && status.nodes.every((node) => String(node.state).toLowerCase() === "up" && node.answers) && status.moving === 0;
   while (!isReady(await nodes[0].status())) {
-    assert(Date.now() < deadline, `three nodes do not form: ${nodes.map((node) => node.words).join("\n")}`);
+    assert(Date.now() < deadline, `the nodes do not form: ${nodes.map((node) => node.words).join("\n")}`);
     await after_ms(100); // Outside of the page there is nothing to wait on.
   }
   return nodes;
 }
+
+export const threeNodes = (folder, flags = []) => startNodes(3, folder, flags);
 
 /** The page that a node serves, once it is attached to all three. */
 export async function openLive(browser, node, options = {}) {

@@ -107,7 +107,7 @@ describe("a page that a node serves", { timeout: HANG_MS }, () => {
     })();
     await shows(page, () => window.kvorum.scene.requests.some((request) => request.outcome === "done" && request.votes.length >= 2));
     await shows(page, () => window.kvorum.scene.flights.some((flight) => flight.label === "flight.write"));
-    await shows(page, () => window.kvorum.scene.live.landed.length > 0 && window.kvorum.scene.live.eventsPerSecond > 0);
+    await shows(page, () => window.kvorum.scene.live.heat.length > 0 && window.kvorum.scene.live.eventsPerSecond > 0);
     await shows(page, () => window.kvorum.scene.live.rates.some((rate) => rate?.asked > 0));
     isWriting = false;
     await writing;

@@ -121,7 +121,6 @@ describe("the Overview and the Keys view", { timeout: HANG_MS, concurrency: 1 },
     await found.filter({ hasText: "1 key; the search is complete." }).getByRole("link", { name: "user:1" }).click();
     await key.filter({ hasText: /hash.*250 elements/s }).waitFor();
     assert.equal(await key.locator("[data-value] tr").count(), 100);
-    await until("the key is hot", async () => redis("-n", "1", "hlen", "user:1") !== "" && (await page.locator("[data-hot]").innerText()).includes("user:1"));
     await page.getByRole("textbox").fill("missing");
     await page.keyboard.press("Enter");
     await key.filter({ hasText: "This key has no value." }).waitFor();

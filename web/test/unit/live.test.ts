@@ -72,6 +72,13 @@ class Net {
   }
 }
 
+const HEAT = {
+  step_seconds: 5,
+  partitions: [[2, 5], [3, 0], [37, 100]].map(([partition = 0, value = 0]) => ({ partition, owners: [], keys: null, bytes: null, values: [value] })),
+  nodes: [],
+  silent: [],
+};
+
 describe("connections to live members", () => {
   it("are made to all that the first one names, once each", () => {
     const net = new Net();
@@ -359,13 +366,14 @@ describe("a live scene", () => {
 
   it("holds the whole picture still, and shows what is chosen meanwhile in its places", () => {
     const model = attached();
-    const before = [model.picture(), model.facts().landed, model.facts().density, model.facts().wallMs];
+    const before = [model.picture(), model.facts().heat, model.facts().density, model.facts().wallMs];
     model.hold(true);
     const turned = picture();
     turned.nodes.reverse();
     model.on({ kind: "pictures", address: A, pictures: { cluster: turned, node: null, key: null }, key: null, atMs: 53_000 });
+    model.on({ kind: "heat", database: 0, heat: HEAT, atMs: 53_000 });
     model.tick(54_000);
-    expect([model.picture(), model.facts().landed, model.facts().density, model.facts().wallMs]).toEqual(before);
+    expect([model.picture(), model.facts().heat, model.facts().density, model.facts().wallMs]).toEqual(before);
     model.hold(false);
     expect(model.facts().wallMs).toBe(54_000);
     expect(model.picture()).not.toBe(before[0]);
@@ -538,17 +546,19 @@ describe("a live scene", () => {
     expect(model.facts().report).toBeNull();
   });
 
-  it("counts by second, and shows where keys landed", () => {
+  it("counts by second, and shows the heat of the selected database only", () => {
     const model = attached();
     const atMs = 50_000;
     for (const address of [A, B, C]) {
       model.on({ kind: "rates", address, rates: { sampled: 8, ms: 1_000, events: 900 }, atMs });
     }
     expect(model.facts()).toMatchObject({ eventsPerSecond: 2_700, sampledOneIn: 8 });
-    model.on({ kind: "batch", address: A, words: new Words().string(5, "foo").record("cellMerged", 1, 1_500_000, 37, 5, 1, 1).array, atMs });
-    expect(model.facts().landed).toEqual([{ partition: 37, atMs }]);
+    model.on({ kind: "heat", database: 0, heat: HEAT, atMs });
+    expect(model.facts().heat).toEqual([{ partition: 37, rate: 20 }, { partition: 2, rate: 1 }]);
+    model.selectDatabase(1);
+    model.on({ kind: "heat", database: 0, heat: HEAT, atMs });
     model.tick(52_500);
-    expect([model.facts().landed, model.facts().density]).toEqual([[], [2_700, 2_700]]);
+    expect([model.facts().heat, model.facts().density]).toEqual([[], [2_700, 2_700]]);
   });
 });
 

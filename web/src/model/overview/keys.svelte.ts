@@ -1,14 +1,12 @@
-/** The state of the Keys view: a search, the hottest keys, the open key and its last change. Answers to replaced questions are dropped. */
-import { type Answer, type Change, type HotKeys, type KeyDetail, type Outcome, admin } from "../../engine/admin.ts";
+/** The state of the Keys view: a search, the open key and its last change. Answers to replaced questions are dropped. */
+import { type Answer, type Change, type KeyDetail, type Outcome, admin } from "../../engine/admin.ts";
 import { type Word, isSameWord } from "../../engine/words.ts";
 import { ALL_KEYS, type KeysAddress, hashOf, isPattern } from "./address.ts";
-import { poll } from "./poll.ts";
 import { beginsLikeJson, indentedJson } from "./readable.ts";
 import { Search } from "./search.svelte.ts";
 
 export type { Change, KeyDetail, Owner, Version } from "../../engine/admin.ts";
 
-const HOT_EVERY_MS = 5_000;
 /** JSON up to this size is read as one page, so that it can be indented. */
 const JSON_BYTES_MAX = 1 << 20;
 
@@ -29,7 +27,6 @@ export interface Changed {
 export class Keys {
   address = $state.raw(ALL_KEYS);
   search = $state.raw<Search | null>(null);
-  hot = $state.raw<Answer<HotKeys> | null>(null);
   changed = $state.raw<Changed | null>(null);
   /** The key of the address, or else the one that is named like the prefix. */
   #read = $state.raw<OpenKey | null>(null);
@@ -81,15 +78,6 @@ export class Keys {
     this.changed = { key, kind: change.kind, outcome: null };
     this.changed = { key, kind: change.kind, outcome: await admin.change(this.address.database, key, change) };
     if (this.isOpen(key)) await this.turn([""]);
-  }
-
-  /** Follows the hottest keys of a database. Returns what ends that. */
-  watchHot(database: number): () => void {
-    const end = poll(() => admin.hotKeys(database), HOT_EVERY_MS, (answer) => (this.hot = answer));
-    return () => {
-      end();
-      this.hot = null;
-    };
   }
 }
 

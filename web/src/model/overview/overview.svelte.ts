@@ -3,7 +3,7 @@ import { type Answer, type CanStop, type ClusterStatus, type History, type Membe
 import { type Health, healthOf } from "../health.ts";
 import { poll } from "./poll.ts";
 
-export type { Answer, CanStop, ClusterStatus, Failure, History, Member, SlowLog, Word } from "../../engine/admin.ts";
+export type { Answer, CanStop, ClusterStatus, Failure, History, Member, SlowCommand, SlowLog, Word } from "../../engine/admin.ts";
 
 const STATUS_EVERY_MS = 1_000;
 const CAN_STOP_EVERY_MS = 2_000;
@@ -36,10 +36,14 @@ export class Overview {
     });
   }
 
-  /** Follows the rates, the slow log, and which members may be stopped. Returns what ends that. */
+  /** Follows the rates, of each member too if `isByNode`. Returns what ends that. */
+  watchHistory(isByNode: boolean): () => void {
+    return poll(() => admin.history(isByNode), FIGURES_EVERY_MS, (answer) => (this.history = answer));
+  }
+
+  /** Follows the slow log, and which members may be stopped. Returns what ends that. */
   watchFigures(): () => void {
     const ends = [
-      poll(admin.history, FIGURES_EVERY_MS, (answer) => (this.history = answer)),
       poll(admin.slowLog, FIGURES_EVERY_MS, (answer) => (this.slowLog = answer)),
       poll(admin.canStop, CAN_STOP_EVERY_MS, (answer) => (this.canStop = answer)),
     ];

@@ -44,7 +44,7 @@ export function quarters(layout: StageLayout): string {
   return [0, 90, 180, 270].map((angle) => radial(layout.centre, angle, inner, layout.radius + (layout.compact ? 5 : 8))).join("");
 }
 
-/** Where the slot numbers of the quarters stand, outside the dial and the marks of keys that have landed. */
+/** Where the slot numbers of the quarters stand, outside the dial and its heat. */
 export function numeralSpots(layout: StageLayout, isTracked: boolean): Spot[] {
   const anchors: readonly Anchor[] = ["middle", "start", "middle", "end"];
   return anchors.map((anchor, quarter) => {
@@ -97,12 +97,25 @@ export function tracks(
   return order.map((node) => ({ node, path: paths.get(node) ?? "" }));
 }
 
-/** A tick in the middle of its partition for each key that has landed, longer the younger it is. */
-export function landed(layout: StageLayout, keys: readonly { partition: number; atMs: number }[], partitions: number, nowMs: number): string {
-  return keys
-    .map(({ partition, atMs }) => {
-      const age = Math.min(1, Math.max(0, (nowMs - atMs) / 1000));
-      return radial(layout.centre, ((partition + 0.5) / partitions) * 360, layout.radius + 4, layout.radius + 7 + 7 * (1 - age));
-    })
-    .join("");
+/** The heat is drawn in so many steps, of which the lowest is a thin line. */
+const HEAT_LEVEL_COUNT = 8;
+
+/**
+ * A bar outside the dial for each partition with load, as one path for each level. A hot one also fills its part of the band, and
+ * is wider than a narrow partition.
+ */
+export function heatBars(layout: StageLayout, heat: readonly { partition: number; rate: number }[], partitions: number): { share: number; width: number; path: string }[] {
+  const peak = Math.max(1, heat[0]?.rate ?? 0);
+  const mean = heat.reduce((sum, { rate }) => sum + rate, 0) / partitions;
+  const lengthMax = layout.compact ? 12 : 20;
+  const arcWidth = (2 * Math.PI * layout.radius) / partitions;
+  const paths = new Map<number, string>();
+  for (const { partition, rate } of heat.toReversed()) {
+    // An even load has no hot partition, so it stays low all around.
+    const share = Math.ceil((HEAT_LEVEL_COUNT * rate) / Math.max(peak, 8 * mean)) / HEAT_LEVEL_COUNT;
+    const from = layout.radius + (share > 0.25 ? -layout.band : 1);
+    const bar = radial(layout.centre, ((partition + 0.5) / partitions) * 360, from, layout.radius + 1 + share * lengthMax);
+    paths.set(share, (paths.get(share) ?? "") + bar);
+  }
+  return [...paths].map(([share, path]) => ({ share, width: Math.max(0.8 * arcWidth, 7 * share), path }));
 }

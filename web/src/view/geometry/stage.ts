@@ -42,7 +42,6 @@ const TOKEN_DEGREES_MIN = 28;
 /** More nodes than this stand as far out as the dial lets them. */
 const SPACED_NODES_MAX = 24;
 const MATRIX = { left: 24, top: 86, row: 17, head: 18, gap: 6, line: 17, linesMax: 4, clear: 12 } as const;
-const LANDED_HEIGHT = 108;
 const QUORUM = { seats: 128, bottom: 210, label: 34 } as const;
 /** The rows of faults from the top of their title on, and the longest two of them. */
 const FAULTS = { top: 200, lowerTop: 106 } as const;
@@ -147,8 +146,6 @@ function cornersOf({ width, height, nodeCount, corners: widths, replicas = 3 }: 
       const right = MATRIX.left + MATRIX.head + nodeCount * matrixCell(nodeCount);
       solid.push({ left: 0, top: 0, right: reach(widths.topLeft), bottom: MATRIX.top }, { left: 0, top: 0, right, bottom: matrixEnd(nodeCount) });
       corners.push({ left: 0, top: 0, right: 60 + nodeCount * matrixCell(nodeCount), bottom: matrixEnd(nodeCount) + MATRIX.linesMax * MATRIX.line });
-    } else {
-      solid.push({ left: 0, top: 0, right: reach(widths.topLeft), bottom: LANDED_HEIGHT });
     }
     solid.push({ left: seatsLeft, top: 0, right: width, bottom: QUORUM.seats }, { left: width - reach(widths.quorum), top: 0, right: width, bottom: QUORUM.bottom });
     solid.push({ left: width - reach(widths.upperFaults), top: height - FAULTS.top, right: width, bottom: height }, { left: width - reach(widths.lowerFaults), top: height - FAULTS.lowerTop, right: width, bottom: height });

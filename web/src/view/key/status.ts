@@ -42,7 +42,9 @@ export function statusOf(scene: Scene, key: KeyPicture, step: WalkStep, request:
     return { text: t(scene.live?.silent.includes(step.node) === true ? "copy.silent" : "copy.missing"), role: "muted" };
   }
   // The picture of a strong key does not tell an old copy from a current one.
-  if ((scene.selectedDatabase === 1 || scene.picture?.keyspace.mode === "strong") && !hasVoted) {
+  const liveMode = scene.live?.databases.find(({ id }) => id === scene.selectedDatabase)?.mode;
+  const isStrong = liveMode === undefined ? scene.selectedDatabase === 1 || scene.picture?.keyspace.mode === "strong" : liveMode === "strong";
+  if (isStrong && !hasVoted) {
     return { text: t("copy.held"), role: "muted" };
   }
   if (!copy.isCurrent) {

@@ -1,4 +1,4 @@
-<!-- The left column of a live cluster: its members, what lands, the key that is looked at, the last that was Down. -->
+<!-- The left column of a live cluster: its members, its load, the key that is looked at, the last that was Down. -->
 <script lang="ts">
   import { decimal, list, number, shown } from "../../messages/index.svelte.ts";
   import { t } from "../../messages/later.ts";
@@ -9,6 +9,7 @@
   import Siblings from "../key/Siblings.svelte";
   import WalkList from "../key/WalkList.svelte";
   import Collection from "./Collection.svelte";
+  import HottestPartitions from "./HottestPartitions.svelte";
   import MemberList from "./MemberList.svelte";
   import Problems from "./Problems.svelte";
 
@@ -77,6 +78,7 @@
 {/snippet}
 {#snippet looked()}
   {#if scene.picture}
+    <HottestPartitions />
     <section>
       {#if key}
         <h2><span class="name">{key.key}</span>{#if hasSlots(scene)}<span class="end">{t("key.slot", { slot: key.slot })}</span>{/if}</h2>

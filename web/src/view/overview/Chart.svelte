@@ -1,11 +1,11 @@
 <!-- Lines over time, with both axes. The latest step is at the right, and a step without a value is a gap. -->
 <script lang="ts">
   import { t } from "../../messages/overview.ts";
-  import type { Role } from "../glyphs.ts";
 
   interface Line {
     values: readonly (number | null)[];
-    role: Role;
+    /** The name of its colour among the tokens. */
+    role: string;
     isDashed?: boolean;
     label?: string;
   }
@@ -44,7 +44,7 @@
     <span class="m">{title}</span>
     <b class="b">{now}</b>
     {#each lines as { label, role, isDashed }, index (index)}
-      {#if label !== undefined}<b class="b chk c-{role}"><i class={{ dashed: isDashed }}></i>{label}</b>{/if}
+      {#if label !== undefined}<b class="b chk"><i class={{ dashed: isDashed }} style:color="var(--{role})"></i>{label}</b>{/if}
     {/each}
   </figcaption>
   <p class="q t11">{t("overview.peak", { value: peak })}</p>

@@ -1,18 +1,21 @@
-<!-- The keys of a database that get the most commands. -->
+<!-- The keys of a database, or of one of its partitions, that commands use most. -->
 <script lang="ts">
   import { t } from "../../messages/overview.ts";
-  import type { Keys } from "../../model/overview/keys.svelte.ts";
+  import {
+    type LoadAddress,
+    loadHashOf,
+  } from "../../model/overview/load-address.ts";
+  import type { HotKeys } from "../../model/overview/load.svelte.ts";
+  import type { Answer } from "../../model/overview/overview.svelte.ts";
   import Failed from "./Failed.svelte";
   import { rounded } from "./formats.ts";
-  import KeyLink from "./KeyLink.svelte";
+  import KeyAddress from "./KeyAddress.svelte";
   import Silent from "./Silent.svelte";
   import Text from "./Text.svelte";
 
-  let { keys }: { keys: Keys } = $props();
-  const hot = $derived(keys.hot);
-  const database = $derived(keys.address.database);
-
-  $effect(() => keys.watchHot(database));
+  let { hot, address }: { hot: Answer<HotKeys> | null; address: LoadAddress } =
+    $props();
+  const isWhole = $derived(address.partition === null);
 </script>
 
 <section data-hot>
@@ -25,13 +28,43 @@
       <p class="m">{t("keys.noHot")}</p>
     {:else}
       <table>
-        <thead><tr><th>{t("keys.key")}</th><th class="r">{t("keys.perSecond")}</th></tr></thead>
+        <thead>
+          <tr>
+            <th>{t("keys.key")}</th>
+            {#if isWhole}<th class="r">{t("load.partitionName")}</th>{/if}
+            <th class="r">{t("keys.perSecond")}</th>
+          </tr>
+        </thead>
         <tbody>
-          {#each hot.value.keys as { key, is_prefix, per_second }, index (index)}
-            <tr><td>{#if is_prefix}<Text word={key} />…{:else}<KeyLink {keys} {key} />{/if}</td><td class="r">≈ {rounded(per_second)}</td></tr>
+          {#each hot.value.keys.slice(0, isWhole ? undefined : 5) as { key, is_prefix, per_second, partition }, index (index)}
+            <tr>
+              <td>
+                {#if is_prefix}<Text word={key} />…{:else}<KeyAddress
+                    database={address.database}
+                    {key}
+                  />{/if}
+              </td>
+              {#if isWhole}
+                <td class="r">
+                  {#if partition === null}–{:else}<a
+                      href={loadHashOf({ ...address, partition })}
+                    >
+                      {partition}
+                    </a>{/if}
+                </td>
+              {/if}
+              <td class="r">≈ {rounded(per_second)}</td>
+            </tr>
           {/each}
         </tbody>
       </table>
     {/if}
   {/if}
 </section>
+
+<style>
+  a {
+    display: inline-block;
+    min-width: 24px;
+  }
+</style>

@@ -1,22 +1,19 @@
-<!-- Keys of one database: a search on one side, the open key and the hottest ones on the other. -->
+<!-- Keys of one database: a search on one side and the open key on the other. -->
 <script lang="ts">
   import { untrack } from "svelte";
-  import { lookUp, t } from "../../messages/overview.ts";
+  import { t } from "../../messages/overview.ts";
   import { ALL_KEYS, TYPES, addressOf, hashOf } from "../../model/overview/address.ts";
   import type { Change, Keys } from "../../model/overview/keys.svelte.ts";
   import type { ClusterStatus, Word } from "../../model/overview/overview.svelte.ts";
   import ChangeOutcome from "./ChangeOutcome.svelte";
+  import DatabaseChoice from "./DatabaseChoice.svelte";
   import FoundKeys from "./FoundKeys.svelte";
-  import HotKeys from "./HotKeys.svelte";
   import KeyActions from "./KeyActions.svelte";
   import KeyValue from "./KeyValue.svelte";
 
   let { keys, hash, databases }: { keys: Keys; hash: string; databases: ClusterStatus["databases"] } = $props();
   const { address, search, open, changed } = $derived(keys);
   const asked = $derived(addressOf(hash));
-  // A user without `+info` is not told which ones exist.
-  const known = $derived(databases ?? Array.from({ length: 16 }, (_, id) => ({ id, mode: "" })));
-  const choices = $derived(known.some(({ id }) => id === address.database) ? known : [...known, { id: address.database, mode: "" }]);
   const searched = $derived(address.query);
   let query = $derived(searched);
   let side = $state<HTMLElement>();
@@ -35,8 +32,8 @@
     side?.scrollIntoView();
   }
 
-  function find(event: Event, database: number, type = address.type): void {
-    event.preventDefault();
+  function find(event: Event | null, database: number, type = address.type): void {
+    event?.preventDefault();
     const next = { database, query, isLiteral: address.isLiteral && query === address.query, type, key: null };
     keys.endSearch();
     if (hashOf(next) === hash) keys.go(next);
@@ -51,14 +48,7 @@
 
 <h1 class="hidden-text">{t("overview.keys")}</h1>
 <form onsubmit={(event) => find(event, address.database)}>
-  <label>
-    <span class="m">{t("keys.database")}</span>
-    <select class="field-in" value={address.database} onchange={(event) => find(event, Number(event.currentTarget.value))}>
-      {#each choices as { id, mode } (id)}
-        <option value={id}>{mode === "" ? id : lookUp(`keys.mode.${mode}`, "keys.mode.available", { id })}</option>
-      {/each}
-    </select>
-  </label>
+  <DatabaseChoice database={address.database} {databases} onchoose={(database) => find(null, database)} />
   <label class="pattern"><span class="m">{t("keys.pattern")}</span><input class="field-in mono" bind:value={query} placeholder="user:" autocapitalize="off" spellcheck="false" /></label>
   <label>
     <span class="m">{t("keys.type")}</span>
@@ -83,7 +73,6 @@
     {/if}
   </div>
   <div class="found">{#if search !== null}<FoundKeys {keys} {search} />{/if}</div>
-  <HotKeys {keys} />
 </div>
 
 <style>
@@ -117,8 +106,7 @@
     .sides {
       display: grid;
       grid-template-columns: minmax(0, 4fr) minmax(0, 5fr);
-      grid-template-rows: auto 1fr;
-      grid-template-areas: "found side" "found .";
+      grid-template-areas: "found side";
       gap: 0 40px;
     }
     .found {

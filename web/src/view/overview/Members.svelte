@@ -64,4 +64,7 @@
   {#if canStop !== null && canStop.missing.length > 0}
     <p class="m words" data-missing>{t("overview.stopMissing", { names: list(canStop.missing.map(({ name }) => name)) })}</p>
   {/if}
+  {#each canStop?.broken_links ?? [] as names, index (index)}
+    <p class="c-hint words" data-broken-link>{t("overview.brokenLink", { names: list(names) })}</p>
+  {/each}
 </section>

@@ -6,9 +6,9 @@
   import { HEALTH_MARKS } from "../live/health.ts";
   import Problem from "../live/Problem.svelte";
   import Icon from "../parts/Icon.svelte";
+  import Charts from "./Charts.svelte";
   import Databases from "./Databases.svelte";
   import Failed from "./Failed.svelte";
-  import Load from "./Load.svelte";
   import Members from "./Members.svelte";
   import Moves from "./Moves.svelte";
   import SlowCommands from "./SlowCommands.svelte";
@@ -17,7 +17,9 @@
   const { status, cluster, health } = $derived(overview);
   const mark = $derived(HEALTH_MARKS[health]);
 
+  let isByNode = $state(false);
   $effect(() => overview.watchFigures());
+  $effect(() => overview.watchHistory(isByNode));
 </script>
 
 <div class="head" role="status">
@@ -54,7 +56,7 @@
   <Moves {cluster} />
   <Members members={cluster.nodes} canStop={overview.canStop?.ok === true ? overview.canStop.value : null} />
   <Databases sizes={cluster.sizes ?? []} />
-  <Load history={overview.history} />
+  <Charts history={overview.history} bind:isByNode />
   <SlowCommands log={overview.slowLog} />
 {/if}
 

@@ -1,6 +1,8 @@
 /** Times and rates as the Overview and the Keys view write them. */
 import { number, shown } from "../../messages/index.svelte.ts";
 import { t } from "../../messages/overview.ts";
+import type { Measure } from "../../model/overview/heat.ts";
+import { size } from "../names.ts";
 
 const UNITS = [["day", 86_400_000], ["hour", 3_600_000], ["minute", 60_000]] as const;
 
@@ -22,6 +24,12 @@ export function expiry(endsMs: number | null, nowMs: number): string {
 
 export function duration(us: number): string {
   return us >= 1_000_000 ? `${rounded(us / 1_000_000)} s` : `${rounded(us / 1_000)} ms`;
+}
+
+/** A load for each second, with its unit. */
+export function load(measure: Measure, rate: number): string {
+  const amount = { requests: rounded, time: duration, bytes: (bytes: number) => size(Math.ceil(bytes)) }[measure](rate);
+  return t("load.rate", { amount });
 }
 
 /** What is not zero is never shown as zero. */

@@ -1,7 +1,7 @@
-<!-- The dial: its band, or tracks if the partitions are too many for letters; the arcs of the selected node. -->
+<!-- The dial: its band, or tracks if the partitions are too many for letters; the arcs of the selected node; the heat of a live cluster. -->
 <script lang="ts">
   import { useScene } from "../context.ts";
-  import { arcsOf, landed, tracks } from "../geometry/dial.ts";
+  import { arcsOf, heatBars, tracks } from "../geometry/dial.ts";
   import { LETTERED_PARTITIONS_MAX, type StageLayout } from "../geometry/stage.ts";
 
   let { layout, selected }: { layout: StageLayout; selected: number | null } = $props();
@@ -11,7 +11,8 @@
   const isTracked = $derived(owners.length > LETTERED_PARTITIONS_MAX);
   const ownArcs = $derived(isTracked || selected === null ? "" : arcsOf(layout, owners, selected));
   const shown = $derived(isTracked ? tracks(layout, owners, scene.picture?.nodes.length ?? 0, selected) : []);
-  const rug = $derived(scene.live && isTracked ? landed(layout, scene.live.landed, owners.length, scene.live.wallMs) : "");
+  const heat = $derived(scene.live?.heat);
+  const bars = $derived(heat === undefined || owners.length === 0 ? [] : heatBars(layout, heat, owners.length));
 </script>
 
 <circle cx={layout.centre.x} cy={layout.centre.y} r={layout.radius - layout.band / 2} fill="none" stroke="var(--band)" stroke-width={layout.band} />
@@ -25,4 +26,4 @@
 <circle cx={layout.centre.x} cy={layout.centre.y} r={layout.radius} fill="none" stroke="var(--rule)" />
 <circle cx={layout.centre.x} cy={layout.centre.y} r={layout.radius - layout.band} fill="none" stroke="var(--rule)" />
 <path d={ownArcs} fill="none" stroke="var(--ink)" stroke-width={layout.compact ? 2 : 2.5} />
-<path d={rug} stroke="var(--flight)" stroke-width="1.3" />
+{#each bars as { share, width, path } (share)}<path d={path} stroke="var(--fourth)" stroke-width={width} opacity={0.3 + 0.7 * share} data-heat={share} />{/each}

@@ -2,7 +2,7 @@
   import { t } from "../../messages/index.svelte.ts";
   import { useScene } from "../context.ts";
   import type { GlyphName, Role } from "../glyphs.ts";
-  import { isOneRedis } from "../kinds.ts";
+  import { hasSlots, isOneRedis } from "../kinds.ts";
   import Icon from "../parts/Icon.svelte";
 
   const scene = useScene();
@@ -19,12 +19,18 @@
   {#each items.filter(({ key }) => !isOneRedis(scene) || (key !== "hint" && key !== "siblings")) as { glyph, role, key } (key)}
     <li><Icon name={glyph} {role} />{t(`legend.${key}`)}</li>
   {/each}
+  {#if scene.live !== null && hasSlots(scene)}<li><i></i>{t("legend.heat")}</li>{/if}
 </ul>
 
 <style>
   .legend {
     display: flex;
-    gap: 22px;
+    flex-wrap: wrap;
+    gap: 0 22px;
+  }
+  i {
+    height: 12px;
+    border-left: 5px solid var(--fourth);
   }
   li {
     display: inline-flex;

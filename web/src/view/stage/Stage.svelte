@@ -42,16 +42,14 @@
   const hasCorners = $derived(!isCompact && !isBare && width >= (isPlain(scene) ? 500 : 620) && height >= (ui.isNarrow && !isPlain(scene) ? 548 : 470));
   const hasMatrix = $derived(hasCorners && !isPlain(scene) && scene.mode === "simulated" && scene.picture !== null && nodeCount <= 7);
   const names = $derived(Array.from({ length: nodeCount }, (_, node) => nameIn(scene, node)));
-  const sampledOneIn = $derived(scene.live?.sampledOneIn ?? 1);
-  /** Of a live cluster whose dial has tracks: what the marks outside it are, and whose tracks those are. */
+  /** Of a live cluster whose dial has tracks: whose tracks those are. */
   const hasTracks = $derived(hasCorners && scene.mode === "live" && isTracked && scene.picture !== null);
-  const landed = $derived(hasTracks ? [t("stage.landed"), sampledOneIn > 1 ? t("stage.sampled", { count: sampledOneIn }) : t("stage.allDrawn")] : []);
   const tracks = $derived(
     hasTracks
       ? [t("stage.partitions", { count: partitions }), t("stage.fromOutside"), nodeCount <= TRACKED_NODES_MAX ? names.join(", ") : `${names[scene.selectedNode ?? 0] ?? ""}, ${t("stage.others")}`]
       : [],
   );
-  const corners = $derived(!hasCorners ? null : scene.mode === "live" ? liveCorners(landed, tracks) : simulatedCorners(hasMatrix, names));
+  const corners = $derived(!hasCorners ? null : scene.mode === "live" ? liveCorners(tracks) : simulatedCorners(hasMatrix, names));
   const angles = $derived(hasDial ? tokenAngles(scene.picture) : null);
   const layout = $derived(
     stageLayout({ width, height, nodeCount, partitionCount: hasDial ? partitions : 0, compact: isCompact, corners, replicas: scene.picture?.keyspace.n ?? 3, angles }),
@@ -131,7 +129,6 @@
     <NodeButtons {layout} {points} current={scene.selectedNode} labelOf={nodeLabel} onPress={choose} onMove={choose} isSelection />
     {#if hasCorners && scene.picture}
       {#if hasMatrix}<div class="corner matrix"><Matrix room={matrixRoom(layout, nodeCount, isWalkNear)} /></div>{/if}
-      {#if hasTracks}<div class="corner matrix t12 m">{@render titled(landed)}</div>{/if}
       {#if !isOneRedis(scene) && !isPlain(scene)}<div class="corner quorum"><Quorum /></div>{/if}
       {#if scene.mode === "simulated"}
         <div class="corner faults"><FaultKeys /></div>

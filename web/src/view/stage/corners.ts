@@ -27,8 +27,8 @@ export function simulatedCorners(hasMatrix: boolean, nodes: readonly string[]): 
   };
 }
 
-/** `landed` stands at the top left, `tracks` at the bottom right; of each the first line is bold. */
-export function liveCorners(landed: readonly string[], tracks: readonly string[]): CornerWidths {
+/** `tracks` stands at the bottom right, and its first line is bold. */
+export function liveCorners(tracks: readonly string[]): CornerWidths {
   const width = (lines: readonly string[]): number => Math.max(0, ...lines.map((line, index) => textWidth(line, 12, index === 0 ? 600 : 400)));
-  return { hasMatrix: false, topLeft: width(landed), quorum: quorum(), lowerFaults: width(tracks), upperFaults: 0, anyFault: 0 };
+  return { hasMatrix: false, topLeft: 0, quorum: quorum(), lowerFaults: width(tracks), upperFaults: 0, anyFault: 0 };
 }

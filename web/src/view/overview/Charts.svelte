@@ -8,8 +8,16 @@
   import { duration, rounded } from "./formats.ts";
   import Silent from "./Silent.svelte";
 
-  let { history }: { history: Answer<History> | null } = $props();
+  let { history, isByNode = $bindable() }: { history: Answer<History> | null; isByNode: boolean } = $props();
   const WINDOW_SECONDS = 900;
+  /** Further nodes have the same colours, and dashed lines. */
+  const NODE_COLOUR_COUNT = 7;
+  const nodes = $derived(isByNode && history?.ok === true ? history.value.nodes : []);
+  const series = $derived(nodes.length > 0 ? nodes.map(({ points }) => points) : history?.ok === true ? [history.value.points] : []);
+
+  function lookOf(index: number, now: string): { role: string; isDashed: boolean; label: string } {
+    return { role: `node-${String(index % NODE_COLOUR_COUNT)}`, isDashed: index >= NODE_COLOUR_COUNT, label: `${nodes[index]?.name ?? ""} ${now}` };
+  }
 
   function timeOf(bounds: readonly number[], bucket: number | null | undefined): string {
     if (bucket === null || bucket === undefined) return "–";
@@ -19,7 +27,7 @@
 </script>
 
 <section>
-  <h2>{t("overview.load")}</h2>
+  <h2>{t("overview.load")}<label class="end chk"><input type="checkbox" bind:checked={isByNode} />{t("overview.byNode")}</label></h2>
   {#if history?.ok === false}
     <Failed failure={history.failure} />
   {:else if history?.value.points.length === 0}
@@ -27,26 +35,27 @@
   {:else if history !== null}
     {const { points, step_seconds: step, bounds_us: bounds, silent } = $derived(history.value)}
     {const last = $derived(points.at(-1))}
-    {const slowest = $derived(Math.max(-1, ...points.map(({ p99 }) => p99 ?? -1)))}
+    {const slowest = $derived(Math.max(-1, ...series.flat().map(({ p99 }) => p99 ?? -1)))}
     {const stride = $derived(Math.max(1, Math.ceil((slowest + 1) / 4)))}
-    {const heights = $derived((name: "p50" | "p99") => points.map((point) => (point[name] === null ? null : point[name] + 1)))}
+    {const heights = $derived((name: "p50" | "p99", of: History["points"]) => of.map((point) => (point[name] === null ? null : point[name] + 1)))}
     <div class="charts">
       {#each [["requests", "owner"], ["errors", "down"]] as const as [name, role] (name)}
-        {const values = $derived(points.map((point) => point[name] / step))}
-        {const peak = $derived(Math.max(...values))}
+        {const rates = $derived(series.map((of) => of.map((point) => point[name] / step)))}
+        {const peak = $derived(Math.max(...rates.flat()))}
+        {const lines = $derived(rates.map((values, index) => (nodes.length > 0 ? { values, ...lookOf(index, rounded(values.at(-1) ?? 0)) } : { values, role })))}
         {const ticks = $derived(ticksUpTo(peak))}
-        <Chart {name} title={t(`overview.${name}`)} now={t("overview.rate", { rate: rounded(values.at(-1) ?? 0) })} peak={rounded(peak)} ticks={ticks.map(rounded)} top={ticks.at(-1) ?? 1} steps={WINDOW_SECONDS / step} lines={[{ values, role }]} />
+        <Chart {name} title={t(`overview.${name}`)} now={t("overview.rate", { rate: rounded((last?.[name] ?? 0) / step) })} peak={rounded(peak)} ticks={ticks.map(rounded)} top={ticks.at(-1) ?? 1} steps={WINDOW_SECONDS / step} {lines} />
       {/each}
       <Chart
         name="time"
-        title={t("overview.time")}
+        title={nodes.length > 0 ? `${t("overview.time")}, p99` : t("overview.time")}
         now={last?.p50 === null ? t("overview.noRequests") : ""}
         peak={timeOf(bounds, slowest < 0 ? null : slowest)}
         ticks={["0", ...[1, 2, 3, 4].map((tick) => timeOf(bounds, tick * stride - 1))]}
         top={4 * stride}
         steps={WINDOW_SECONDS / step}
-        lines={(["p50", "p99"] as const).map((name) => ({
-          values: heights(name),
+        lines={nodes.length > 0 ? series.map((of, index) => ({ values: heights("p99", of), ...lookOf(index, timeOf(bounds, of.at(-1)?.p99)) })) : (["p50", "p99"] as const).map((name) => ({
+          values: heights(name, points),
           role: name === "p50" ? "flight" : "hint",
           isDashed: name === "p99",
           label: last?.[name] === null ? name : `${name} ${timeOf(bounds, last?.[name])}`,
@@ -58,6 +67,13 @@
 </section>
 
 <style>
+  label {
+    min-height: 24px;
+    cursor: pointer;
+  }
+  input {
+    appearance: auto;
+  }
   .charts {
     display: grid;
     grid-template-columns: repeat(auto-fit, minmax(min(100%, 300px), 1fr));
