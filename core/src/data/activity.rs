@@ -3,10 +3,10 @@
 //! A transaction counts at the owner that runs it. A request to an available keyspace runs at several owners, so it counts at the
 //! node that its client has reached. No decision depends on any of this.
 
-use super::store::{ByJournal, JournalId};
-use crate::base::Micros;
-use crate::value::{Draft, KeySampler, KeyUse, Transaction, Verdict};
-use alloc::{collections::VecDeque, vec::Vec};
+use super::store::JournalId;
+use crate::base::{KeyspaceId, Micros, PartitionId, Random};
+use crate::value::{Draft, KeySampler, KeyUse, KeyUses, Transaction, Verdict};
+use alloc::{boxed::Box, collections::VecDeque, vec::Vec};
 use bytes::Bytes;
 
 /// Samples are kept for this time, or for a shorter one if there are too many.
@@ -37,7 +37,7 @@ pub struct Cost {
 #[derive(Debug, Clone)]
 pub struct Spent {
     cost: Cost,
-    uses: Vec<KeyUse>,
+    uses: Option<Box<KeyUses>>,
 }
 
 impl Spent {
@@ -49,12 +49,20 @@ impl Spent {
     }
 
     /// The same for the transactions that have these verdicts.
-    #[inline]
+    #[inline(always)] // For each request of a sole owner.
     pub fn of_batch(draft: &mut Draft<'_>, transactions: &[Transaction], verdicts: &[Verdict]) -> Spent {
-        let sizes =
-            transactions.iter().zip(verdicts).map(|(it, verdict)| it.message_bytes() + verdict.byte_count());
-        Spent::of(draft, verdicts.len(), sizes.sum())
+        let mut bytes = 0;
+        for (transaction, verdict) in transactions.iter().zip(verdicts) {
+            bytes += bytes_of(transaction) + verdict.byte_count();
+        }
+        Spent::of(draft, verdicts.len(), bytes)
     }
+}
+
+/// About the size of a transaction's arguments. A lone call knows its own.
+#[inline]
+pub fn bytes_of(transaction: &Transaction) -> u64 {
+    transaction.only_call().map_or_else(|| transaction.message_bytes(), |call| call.message_bytes())
 }
 
 /// A sampled use of a key.
@@ -74,8 +82,8 @@ pub struct KeySample {
 /// See the module.
 #[derive(Debug, Clone)]
 pub struct Activity {
-    /// Since they were taken last.
-    costs: ByJournal<Cost>,
+    /// Since they were taken last, by keyspace and partition.
+    costs: Vec<Vec<Cost>>,
     /// The oldest first.
     samples: VecDeque<KeySample>,
     /// No sample since then has been dropped.
@@ -104,36 +112,52 @@ impl Activity {
     }
 
     /// Counts transactions whose verdicts are used.
-    #[inline]
+    #[inline(always)] // For each request of a sole owner.
     pub fn add(&mut self, now: Micros, id: JournalId, Spent { cost, uses }: Spent) {
-        let sum = self.costs.get_mut(id);
+        let sum = self.cost_of(id);
         sum.requests += cost.requests;
-        sum.time_ns = sum.time_ns.saturating_add(cost.time_ns);
+        sum.time_ns = sum.time_ns.wrapping_add(cost.time_ns);
         sum.bytes += cost.bytes;
-        if !uses.is_empty() {
-            self.keep(now, id, uses);
+        if let Some(uses) = uses {
+            self.keep(now, id, &uses);
         }
     }
 
     /// Counts a request to an available keyspace that brings a value of that size.
-    #[inline]
+    #[inline(always)] // For each request.
     pub fn add_request(&mut self, now: Micros, id: JournalId, key: &Bytes, value_bytes: usize) {
         self.sampler.offer(|| key);
-        let bytes = (key.len() + value_bytes) as u64;
-        let cost = Cost { requests: 1, time_ns: LOOKUP_NS + bytes / BYTES_IN_NS, bytes };
+        let time_ns = LOOKUP_NS + value_bytes as u64 / BYTES_IN_NS;
+        let cost = Cost { requests: 1, time_ns, bytes: (key.len() + value_bytes) as u64 };
         let uses = self.sampler.take();
         self.add(now, id, Spent { cost, uses });
     }
 
     /// Counts the answer to such a request.
-    #[inline]
+    #[inline(always)] // For each read.
     pub fn add_answer(&mut self, id: JournalId, bytes: usize) {
-        self.costs.get_mut(id).bytes += bytes as u64;
+        self.cost_of(id).bytes += bytes as u64;
+    }
+
+    #[inline(always)]
+    fn cost_of(&mut self, id: JournalId) -> &mut Cost {
+        let (keyspace, partition) = (usize::from(id.keyspace.0), usize::from(id.partition.0));
+        if self.costs.get(keyspace).is_none_or(|row| row.len() <= partition) {
+            return self.new_cost(keyspace, partition);
+        }
+        &mut self.costs[keyspace][partition]
     }
 
     #[cold]
-    fn keep(&mut self, now: Micros, id: JournalId, uses: Vec<KeyUse>) {
-        for KeyUse { key, weight } in uses {
+    fn new_cost(&mut self, keyspace: usize, partition: usize) -> &mut Cost {
+        self.costs.resize_with(self.costs.len().max(keyspace + 1), Vec::new);
+        self.costs[keyspace].resize(partition + 1, Cost::default());
+        &mut self.costs[keyspace][partition]
+    }
+
+    #[cold]
+    fn keep(&mut self, now: Micros, id: JournalId, uses: &KeyUses) {
+        for &KeyUse { ref key, weight } in &uses.0 {
             if self.samples.len() == SAMPLE_COUNT_MAX
                 && let Some(dropped) = self.samples.pop_front()
             {
@@ -157,7 +181,7 @@ impl Activity {
 
     fn set_shift(&mut self, now: Micros, shift: u32) {
         self.shift = shift.min(SHIFT_MAX);
-        self.sampler.start(crate::base::Random::new(now.0).next_u64(), self.shift);
+        self.sampler.start(Random::new(now.0).next_u64(), self.shift);
     }
 
     /// Forgets old samples, and samples more if the load has fallen.
@@ -176,7 +200,11 @@ impl Activity {
 
     /// Returns the costs since the last call.
     pub fn take_costs(&mut self) -> Vec<(JournalId, Cost)> {
-        core::mem::take(&mut self.costs).iter().map(|(id, cost)| (id, *cost)).collect()
+        let rows = (0..=u8::MAX).map(KeyspaceId).zip(core::mem::take(&mut self.costs));
+        let all = rows.flat_map(|(keyspace, row)| {
+            (0..=u16::MAX).map(move |number| JournalId { partition: PartitionId(number), keyspace }).zip(row)
+        });
+        all.filter(|(_, cost)| *cost != Cost::default()).collect()
     }
 
     /// Returns the samples, and the time that they cover: at least a second.
@@ -188,7 +216,6 @@ impl Activity {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{KeyspaceId, PartitionId};
 
     const ID: JournalId = JournalId { partition: PartitionId(3), keyspace: KeyspaceId(1) };
 

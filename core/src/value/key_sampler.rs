@@ -2,7 +2,7 @@
 //!
 //! Each use of a key is chosen by chance. A fixed distance would always meet the same command of a client's loop.
 
-use alloc::vec::Vec;
+use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 
 /// A sampler halves its chance after so many samples, so that a long script leaves few.
@@ -17,6 +17,10 @@ pub struct KeyUse {
     pub weight: u64,
 }
 
+/// The uses that a sampler has chosen. Most drafts choose none, and then this costs only a null pointer.
+#[derive(Debug, Clone, Default)]
+pub struct KeyUses(pub Vec<KeyUse>);
+
 /// See the module. The default one chooses nothing.
 #[derive(Debug, Clone, Default)]
 pub struct KeySampler {
@@ -24,7 +28,7 @@ pub struct KeySampler {
     state: u64,
     /// A use is chosen if the state is below this.
     threshold: u64,
-    chosen: Vec<KeyUse>,
+    chosen: Option<Box<KeyUses>>,
 }
 
 impl KeySampler {
@@ -45,16 +49,17 @@ impl KeySampler {
 
     #[cold]
     fn choose(&mut self, key: &Bytes) {
-        self.chosen.push(KeyUse { key: key.clone(), weight: 1 << self.threshold.leading_zeros() });
-        if self.chosen.len().is_multiple_of(HALVE_EVERY) {
+        let KeyUses(chosen) = &mut **self.chosen.get_or_insert_default();
+        chosen.push(KeyUse { key: key.clone(), weight: 1 << self.threshold.leading_zeros() });
+        if chosen.len().is_multiple_of(HALVE_EVERY) {
             self.threshold >>= 1;
         }
     }
 
     /// Takes the uses that were chosen.
     #[inline]
-    pub fn take(&mut self) -> Vec<KeyUse> {
-        core::mem::take(&mut self.chosen)
+    pub fn take(&mut self) -> Option<Box<KeyUses>> {
+        self.chosen.take()
     }
 }
 
@@ -66,10 +71,10 @@ mod tests {
     fn a_long_loop_leaves_few_samples_that_add_up_to_its_uses() {
         let (keys, mut sampler) = ([Bytes::from("a"), Bytes::from("b")], KeySampler::default());
         sampler.offer(|| &keys[0]);
-        assert_eq!(sampler.take(), []);
+        assert!(sampler.take().is_none());
         sampler.start(1, 0);
         (0..1_000_000).for_each(|index| sampler.offer(|| &keys[index % 2]));
-        let chosen = sampler.take();
+        let chosen = sampler.take().unwrap().0;
         assert!(chosen.len() < 600, "{}", chosen.len());
         for key in keys {
             let uses: u64 = chosen.iter().filter(|it| it.key == key).map(|it| it.weight).sum();

@@ -37,7 +37,7 @@ pub use decimal::Decimal;
 pub use difference::{Cause, Difference};
 pub use draft::{Copying, Draft, Eviction, Flushing, NoRecords, Quota, Records, Stop, Sweeping, Time};
 pub use expiry::Expiry;
-pub use key_sampler::{KeySampler, KeyUse};
+pub use key_sampler::{KeySampler, KeyUse, KeyUses};
 use layout::element_key;
 pub use layout::{
     BEHIND_ELEMENTS, BEHIND_ENDS, BEHIND_FIELD_ENDS, BEHIND_KEYS, ELEMENT_PREFIX_BYTES, FieldEnds, Held,

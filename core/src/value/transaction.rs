@@ -279,6 +279,7 @@ impl Verdict {
     }
 
     /// The bytes of its values.
+    #[inline]
     pub fn byte_count(&self) -> u64 {
         if let Verdict::Done(responses) = self {
             responses.iter().map(|it| it.byte_count() as u64).sum()

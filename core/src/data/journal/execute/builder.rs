@@ -3,7 +3,7 @@
 use super::remembering::Remembering;
 use super::setting::Setting;
 use crate::base::{Bug, Micros, Sabotage};
-use crate::data::activity::Spent;
+use crate::data::activity::{Spent, bytes_of};
 use crate::data::context::Context;
 use crate::data::store::JournalId;
 use crate::data::timing::{IN_JOB_TIME, IN_PLACE_TIME, TURN_TIME};
@@ -266,7 +266,7 @@ impl StepBuilder {
 
     /// Counts a transaction whose answer has so many bytes.
     fn count(&mut self, transaction: &Transaction, answer_bytes: u64) {
-        self.request_bytes += transaction.message_bytes();
+        self.request_bytes += bytes_of(transaction);
         (self.answer_bytes, self.transaction_count) =
             (self.answer_bytes + answer_bytes, self.transaction_count + 1);
     }
