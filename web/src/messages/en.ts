@@ -130,7 +130,7 @@ export const en = {
   "placement.ring": "clockwise ring",
   "placement.table": "partition table",
   "placement.ringRule": "A key belongs to the next nodes clockwise.",
-  "placement.tableRule": "A table deals the partitions out evenly, as a server does by default.",
+  "placement.tableRule": "A table deals the partitions out evenly, as a server does by default. The ring shows only the first owner of each.",
   "resolve.siblings": "keeps siblings",
   "resolve.lww": "last write wins",
   "resolve.strong": "majority decides",

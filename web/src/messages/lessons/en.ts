@@ -186,7 +186,7 @@ export const words: LessonWords = {
           close: "The files had {before} KiB in the last step. Now they hold {cold} carts in only {after} KiB. Compression has made room.",
         },
         {
-          say: "The shop keeps growing, and the carts keep coming.",
+          say: "The shop keeps growing, and the carts keep coming. The server needs part of its disk as working space, to merge files.",
           ask: "Can this go on for ever?",
           choices: ["Yes", "No"],
           during: "More and more carts come.",

@@ -21,6 +21,7 @@
   const live = $derived(scene.live);
   const space = $derived(scene.picture?.keyspace ?? null);
   const key = $derived(scene.keyPicture);
+  const database = $derived(scene.selectedDatabase);
   const rates = $derived((live?.rates ?? []).filter((one) => one !== null));
   const total = (part: "asked" | "failed"): number => Math.round(rates.reduce((sum, one) => sum + one[part], 0));
   const value = $derived(key?.siblings.length === 1 ? key.siblings[0] : undefined);
@@ -85,13 +86,13 @@
         <WalkList {key} />
         <div class="t12 value" data-value>
           {#if key.collection}
-            <span class="m">{t("live.value")}</span> <Collection collection={key.collection} />
+            <span class="m">{t("live.value", { database })}</span> <Collection collection={key.collection} />
             <div class="m">{expiry}</div>
           {:else if value?.value != null}
-            <span class="m">{t("live.value")}</span> <span class="b">{value.value}</span>
+            <span class="m">{t("live.value", { database })}</span> <span class="b">{value.value}</span>
             <div class="m">{expiry}</div>
           {:else if key.siblings.length <= 1}
-            <span class="m">{t(value === undefined ? "live.noValue" : "live.deleted")}</span>
+            <span class="m">{t(value === undefined ? "live.noValue" : "live.deleted", { database })}</span>
           {/if}
         </div>
       {:else}

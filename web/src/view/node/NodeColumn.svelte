@@ -51,7 +51,7 @@
       {#if shard.read.length > 0}
         <ReadSteps steps={shard.read} keyName={scene.selectedKey ?? ""} runCounts={shard.levels.map((runs) => runs.length)} />
       {:else}
-        <p class="t12 m none">{t("inside.noRead")}</p>
+        <p class="t12 m none">{t(scene.mode === "live" ? "inside.noLiveRead" : "inside.noRead")}</p>
       {/if}
       {#if !isOneRedis(scene)}<Repair node={inside} {width} />{/if}
       {#if inside.tree && !isTreeFirst}<HashTree tree={inside.tree} node={scene.selectedNode} />{/if}

@@ -93,6 +93,7 @@
   >
     {#snippet name(row)}<span class="b">{row.name}</span>{/snippet}
   </HeatRows>
+  <p class="m t12">{t("load.whoCounts")}</p>
 </section>
 
 <style>

@@ -69,6 +69,9 @@
     font-weight: 400;
     overflow-wrap: anywhere;
   }
+  table tr > .strip {
+    padding-left: 8px;
+  }
   th.strip {
     display: flex;
     justify-content: space-between;

@@ -47,7 +47,7 @@
           <tr data-member={name}>
             <th scope="row" class="b">{name}</th>
             <td class={state === "down" || refusing !== null ? "c-down" : state === "up" && answers ? "" : "c-hint"}>{stateOf(member)}</td>
-            <td class={verdict.role} data-can-stop>{verdict.text}</td>
+            <td class={[verdict.role, { reasons: verdict.role !== "" }]} data-can-stop>{verdict.text}</td>
             <td>{zone || "–"}</td>
             <td>{version ?? "–"}</td>
             <td class="r">{keys === null ? "–" : number(keys)}</td>
@@ -68,3 +68,9 @@
     <p class="c-hint words" data-broken-link>{t("overview.brokenLink", { names: list(names) })}</p>
   {/each}
 </section>
+
+<style>
+  .reasons {
+    min-width: 15em;
+  }
+</style>

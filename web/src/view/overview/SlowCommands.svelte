@@ -116,6 +116,9 @@
 </section>
 
 <style>
+  td:first-child {
+    width: 100%;
+  }
   .parts {
     display: flex;
     flex-wrap: wrap;
