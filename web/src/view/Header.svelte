@@ -68,6 +68,11 @@
     align-items: stretch;
     padding-left: 24px;
   }
+  @media (max-width: 1000px) {
+    .tabs {
+      gap: 14px;
+    }
+  }
   .tabs a {
     display: flex;
     align-items: center;

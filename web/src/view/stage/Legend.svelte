@@ -15,7 +15,7 @@
   ];
 </script>
 
-<ul class="legend t12 m" aria-label={t("legend.label")}>
+<ul class={["legend t12 m", { live: scene.live !== null }]} aria-label={t("legend.label")}>
   {#each items.filter(({ key }) => !isOneRedis(scene) || (key !== "hint" && key !== "siblings")) as { glyph, role, key } (key)}
     <li><Icon name={glyph} {role} />{t(`legend.${key}`)}</li>
   {/each}
@@ -25,8 +25,15 @@
 <style>
   .legend {
     display: flex;
-    flex-wrap: wrap;
-    gap: 0 22px;
+    gap: 22px;
+  }
+  @media (max-width: 1400px) {
+    .live {
+      gap: 10px;
+    }
+    .live li {
+      gap: 4px;
+    }
   }
   i {
     height: 12px;
