@@ -1,10 +1,15 @@
-/** The answer of `GET /heat`, which the Load view and the live ring both show. */
+/**
+ * The answer of `GET /heat`, which the Load view and the live ring both show.
+ */
 import { amount, list, object, orNull, text } from "./readers.ts";
 
 export const MEASURES = ["requests", "time", "bytes"] as const;
 export type Measure = (typeof MEASURES)[number];
 
-/** The present load is the mean of so many steps: 30 seconds, as for the hottest keys. */
+/**
+ * The present load is the mean of so many steps: 30 seconds, as for the hottest
+ * keys.
+ */
 export const RECENT_STEP_COUNT = 6;
 
 export interface PartitionHeat {

@@ -1,4 +1,7 @@
-/** The Load view, the charts by node and the heat on the live ring, under a load that two partitions get most of. */
+/**
+ * The Load view, the charts by node and the heat on the live ring, under a load
+ * that two partitions get most of.
+ */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

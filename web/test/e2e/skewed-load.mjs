@@ -1,4 +1,7 @@
-/** Clients whose load is uneven: a rate limiter and a job queue get most commands, and a slow script runs now and then. */
+/**
+ * Clients whose load is uneven: a rate limiter and a job queue get most
+ * commands, and a slow script runs now and then.
+ */
 import { execFile } from "node:child_process";
 import { setTimeout as after_ms } from "node:timers/promises";
 
@@ -26,7 +29,10 @@ export function send(node, database, lines, ...flags) {
   });
 }
 
-/** Sends about `rate` commands a second, 86 % of them to two keys. Returns what ends that. */
+/**
+ * Sends about `rate` commands a second, 86 % of them to two keys. Returns what
+ * ends that.
+ */
 export function startLoad(nodes, database, rate) {
   let isOver = false;
   const commandOf = (number) => {

@@ -16,7 +16,10 @@ export interface HeatRow {
   rate: number;
   /** Of the whole database's rate, from 0 to 1. */
   share: number;
-  /** One for each step, from 0 for nothing to `LEVEL_COUNT` for the table's peak. */
+  /**
+   * One for each step, from 0 for nothing to `LEVEL_COUNT` for the table's
+   * peak.
+   */
   levels: number[];
 }
 
@@ -46,7 +49,11 @@ function sizeOf(
   return { keys: total("keys"), bytes: total("bytes") };
 }
 
-/** Lists the first `count` partitions, and the selected one. By load, half of them are the busiest now. The others have the highest steps, so a past burst stays in sight. */
+/**
+ * Lists the first `count` partitions, and the selected one. By load, half of
+ * them are the busiest now. The others have the highest steps, so a past burst
+ * stays in sight.
+ */
 export function heatTable(
   heat: Heat,
   order: Order,

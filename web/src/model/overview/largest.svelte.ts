@@ -1,4 +1,7 @@
-/** A search for the largest keys of a partition. It reads the partition's data, so it pauses after a while. */
+/**
+ * A search for the largest keys of a partition. It reads the partition's data,
+ * so it pauses after a while.
+ */
 import { type Failure, type LargestKeys, admin } from "../../engine/admin.ts";
 import { isSameWord } from "../../engine/words.ts";
 

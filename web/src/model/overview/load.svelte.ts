@@ -1,4 +1,7 @@
-/** The state of the Load view: the heat of a database, and what is known of one of its partitions. */
+/**
+ * The state of the Load view: the heat of a database, and what is known of one
+ * of its partitions.
+ */
 import {
   type Answer,
   type HotKeys,
@@ -33,7 +36,10 @@ export class Load {
     };
   }
 
-  /** Follows the keys and commands of a partition, or only the hottest keys of a whole database. Returns what ends that. */
+  /**
+   * Follows the keys and commands of a partition, or only the hottest keys of a
+   * whole database. Returns what ends that.
+   */
   watchKeys(database: number, partition: number | null): () => void {
     const ends = [
       poll(

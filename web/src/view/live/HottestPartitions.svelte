@@ -1,4 +1,7 @@
-<!-- The database that the ring shows, and its hottest partitions. Each leads to the Load view. -->
+<!--
+  The database that the ring shows, and its hottest partitions. Each leads to
+  the Load view.
+-->
 <script lang="ts">
   import { list, number } from "../../messages/index.svelte.ts";
   import { t } from "../../messages/later.ts";

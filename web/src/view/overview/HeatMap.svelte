@@ -1,4 +1,7 @@
-<!-- The busiest or largest partitions of a database against time, and then the same load by node. -->
+<!--
+  The busiest or largest partitions of a database against time, and then the
+  same load by node.
+-->
 <script lang="ts">
   import { t } from "../../messages/overview.ts";
   import {

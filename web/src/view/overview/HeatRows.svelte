@@ -1,4 +1,7 @@
-<!-- A table of partitions or nodes: the size of each, its heat over time, and its load now. -->
+<!--
+  A table of partitions or nodes: the size of each, its heat over time, and its
+  load now.
+-->
 <script lang="ts" generics="Row extends HeatRow">
   import type { Snippet } from "svelte";
   import { number } from "../../messages/index.svelte.ts";

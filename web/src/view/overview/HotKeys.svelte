@@ -1,4 +1,6 @@
-<!-- The keys of a database, or of one of its partitions, that commands use most. -->
+<!--
+  The keys of a database, or of one of its partitions, that commands use most.
+-->
 <script lang="ts">
   import { t } from "../../messages/overview.ts";
   import {

@@ -1,4 +1,7 @@
-<!-- Where the load of a database is: its heat on one side, and its hottest keys or one partition on the other. -->
+<!--
+  Where the load of a database is: its heat on one side, and its hottest keys or
+  one partition on the other.
+-->
 <script lang="ts">
   import { untrack } from "svelte";
   import { t } from "../../messages/overview.ts";

@@ -1,4 +1,7 @@
-<!-- The slow logs of all members as one. Commands that have worked for long come first, and then those that have only waited. -->
+<!--
+  The slow logs of all members as one. Commands that have worked for long come
+  first, and then those that have only waited.
+-->
 <script lang="ts">
   import { t, tn } from "../../messages/overview.ts";
   import { loadHashOf } from "../../model/overview/load-address.ts";
