@@ -54,3 +54,14 @@ export function nearest(messages: readonly MovingMessage[], x: number, y: number
   }
   return best;
 }
+
+/** Of messages whose targets of this size would overlap, keeps one: a probe gives way to any other. The table names them all. */
+export function apart<T extends { point: Point; flight: Pick<Flight, "glyph"> }>(messages: readonly T[], size: number): T[] {
+  const isProbe = ({ flight }: T): number => Number(flight.glyph === "probe");
+  const kept: T[] = [];
+  for (const message of messages.toSorted((one, other) => isProbe(one) - isProbe(other))) {
+    const { x, y } = message.point;
+    if (kept.every(({ point }) => Math.abs(point.x - x) > size || Math.abs(point.y - y) > size)) kept.push(message);
+  }
+  return messages.filter((message) => kept.includes(message));
+}

@@ -3,7 +3,7 @@
   import { lookUp, shown, t } from "../../messages/index.svelte.ts";
   import type { Flight } from "../../model/scene.ts";
   import { useScene } from "../context.ts";
-  import { moving, nearest, type MovingMessage } from "../geometry/messages.ts";
+  import { apart, moving, nearest, type MovingMessage } from "../geometry/messages.ts";
   import type { Point } from "../geometry/polar.ts";
   import type { StageLayout } from "../geometry/stage.ts";
   import { nameIn } from "../names.ts";
@@ -21,7 +21,7 @@
   const flights = $derived(figure === null ? scene.flights : scene.flights.filter(figure.showsFlight));
   const messages = $derived(moving(layout, points, flights, scene.nowUs, ui.isStill && scene.isPlaying));
   const areButtons = $derived(figure === null && (!scene.isPlaying || scene.speed <= 0.1) && messages.length <= BUTTONS_MAX);
-  const reachable = $derived(areButtons ? messages.filter((message) => isClear(message, points)) : []);
+  const reachable = $derived(areButtons ? apart(messages.filter((message) => isClear(message, points)), 24) : []);
   const selected = $derived(messages.find(({ flight }) => figure === null && flight.id === ui.selectedFlight) ?? null);
 
   /** A message that still lies at a node's edge would share its target with the node. */
