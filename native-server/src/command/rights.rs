@@ -67,6 +67,7 @@ fn judge<'a>(user: &User, spec: &Spec, args: Args<'a>) -> Result<(), (&'static s
             .from(3)
             .iter()
             .any(|option| ["get", "ifeq", "ifne", "ifdeq", "ifdne"].iter().any(|word| is(option, word))),
+        _ if matches!(spec.name, "delex" | "delifeq") => args.len() > 2,
         _ => spec.verb == Verb::KvExplain,
     };
     // If the keys cannot be found, the arguments are wrong. The command then sees no key, and says so.

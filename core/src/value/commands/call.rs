@@ -326,6 +326,7 @@ impl Call {
             Wants::Names(step) => {
                 (1..args.len()).rev().step_by(step).take(WANTED_COUNT_MAX).for_each(of_name)
             }
+            Wants::Pairs => (1..args.len()).rev().skip(1).step_by(2).take(WANTED_COUNT_MAX).for_each(of_name),
             Wants::Fields => (1..args.len()).step_by(2).take(WANTED_COUNT_MAX).for_each(of_name),
             _ => list::ends(&marks).iter().for_each(|key| visit(&element_key(id, key))),
         }

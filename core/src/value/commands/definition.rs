@@ -44,6 +44,8 @@ pub(super) enum Wants {
     Names(usize),
     /// Those that the argument after the key names, and every second one behind it.
     Fields,
+    /// Those that the last argument but one names, and every second one before it.
+    Pairs,
     /// The first and the last one of a list.
     Ends,
 }

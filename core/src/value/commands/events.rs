@@ -1,8 +1,10 @@
 //! Derives the keyspace events of a command from its name and from the keys that it has written. Source: the names, classes and order
 //! of Redis 7.4. Differs: a command that changes nothing has no event.
 
+use super::hash::extended::event_of_end;
 use super::response::{Item, Response};
 use super::run::Args;
+use super::string::conditional::keeps_ends;
 use crate::value::{Draft, Held, Written};
 use alloc::{format, string::String, vec::Vec};
 
@@ -11,7 +13,7 @@ const EVENTS: [(u8, &str); 7] = [
     (
         b'$',
         "set .put:set setex:set psetex:set setnx:set getset:set mset:set msetnx:set kv.put:set kv.cas:set bitop:set incr:incrby \
-         decr:incrby incrby decrby:incrby incrbyfloat append setrange setbit bitfield:setbit pfadd pfmerge:pfadd",
+         decr:incrby incrby decrby:incrby incrbyfloat msetex:set append setrange setbit bitfield:setbit pfadd pfmerge:pfadd",
     ),
     (
         b'g',
@@ -19,7 +21,8 @@ const EVENTS: [(u8, &str); 7] = [
     ),
     (
         b'h',
-        "hset hmset:hset hsetnx:hset hdel hincrby hincrbyfloat hexpire hpexpire:hexpire hexpireat:hexpire hpexpireat:hexpire hpersist",
+        "hset hmset:hset hsetnx:hset hdel hincrby hincrbyfloat hexpire hpexpire:hexpire hexpireat:hexpire hpexpireat:hexpire hpersist \
+         hgetdel:hdel",
     ),
     (
         b'l',
@@ -77,9 +80,13 @@ pub(super) fn record(draft: &mut Draft<'_>, args: Args<'_>, response: &Response,
             notify(draft, source, Some((b's', "srem")));
             target.into_iter().for_each(|target| notify(draft, target, Some((b's', "sadd"))));
         }
+        (name @ ("hsetex" | "hgetex"), Some(hash), _) => {
+            let names = [(name == "hsetex").then_some("hset"), event_of_end(args, draft.now_ms())];
+            notify(draft, hash, names.into_iter().flatten().map(|name| (b'h', name)));
+        }
         (name, _, Some(stream)) if name.starts_with("xgroup") => {
             let name = format!("xgroup-{}", String::from_utf8_lossy(args.get(0)).to_ascii_lowercase());
-            notify(draft, stream, Some((b't', &name)));
+            notify(draft, stream, Some((b't', name.as_str())));
         }
         (name, ..) => match event_of(name) {
             Some(event) => writes.iter().for_each(|it| record_listed(draft, args, response, it, event)),
@@ -117,6 +124,7 @@ fn record_listed(
     notify(draft, written, Some((class, name)));
     let keeps_end = || match args.name {
         "set" | ".put" => (2..args.len()).any(|at| args.is(at, "keepttl")),
+        "msetex" => keeps_ends(args),
         name => name == "kv.cas",
     };
     match name {
@@ -126,8 +134,12 @@ fn record_listed(
     }
 }
 
-/// Records an event, after `new` for a key that has come and before `del` for one that has gone.
-fn notify(draft: &mut Draft<'_>, Written { key, old, new }: &Written, event: Option<(u8, &str)>) {
-    let all = [old.is_none().then_some((b'n', "new")), event, new.is_none().then_some((b'g', "del"))];
-    all.into_iter().flatten().for_each(|(class, name)| draft.notify(class, name, key));
+/// Records events, after `new` for a key that has come and before `del` for one that has gone.
+fn notify<'a>(
+    draft: &mut Draft<'_>,
+    Written { key, old, new }: &Written,
+    events: impl IntoIterator<Item = (u8, &'a str)>,
+) {
+    let (first, last) = (old.is_none().then_some((b'n', "new")), new.is_none().then_some((b'g', "del")));
+    first.into_iter().chain(events).chain(last).for_each(|(class, name)| draft.notify(class, name, key));
 }

@@ -4,13 +4,14 @@ mod fields;
 mod reading;
 
 mod expiry;
+pub(super) mod extended;
 pub(super) mod parts;
 
 pub(super) use fields::{Field, Fields, expiring_key};
 
-use super::definition::Effect::{Adds, Reads, Removes};
+use super::definition::Effect::{Adds, Reads, Removes, Takes};
 use super::definition::{Definition, Wants};
-use super::key_spec::{DELETE, EXCHANGE, INSERT, INSPECT, READ, UPDATE};
+use super::key_spec::{DELETE, EXCHANGE, INSERT, INSPECT, READ, TAKE, UPDATE};
 use super::lifetime::Unit::{AtMillis, AtSeconds, Millis, Seconds};
 use super::named;
 use super::response::Item;
@@ -48,6 +49,11 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new("hexpiretime", -5, &[READ], Reads, |run| tell_end(run, AtSeconds)).wants(Wants::Names(1)),
     Definition::new("hpexpiretime", -5, &[READ], Reads, |run| tell_end(run, AtMillis)).wants(Wants::Names(1)),
     Definition::new("hpersist", -5, &[UPDATE], Removes, persist).wants(Wants::Names(1)),
+    Definition::new("hsetex", -6, &[UPDATE], Adds, extended::set).wants(Wants::Pairs),
+    Definition::new("hgetex", -5, &[EXCHANGE], Takes, extended::get)
+        .effect_of(|args| if extended::names_end(args) { Takes } else { Reads })
+        .wants(Wants::Names(1)),
+    Definition::new("hgetdel", -5, &[TAKE], Takes, extended::take).wants(Wants::Names(1)).deletes(),
 ];
 
 #[inline]

@@ -99,6 +99,12 @@ impl KeySpec {
     pub(super) const fn counted(self) -> KeySpec {
         KeySpec { end: End::Count { at: 0, first: 1, step: 1 }, ..self }
     }
+
+    /// The number of keys stands there, and they follow it, each with a value.
+    pub(super) const fn counted_pairs(self) -> KeySpec {
+        KeySpec { end: End::Count { at: 0, first: 1, step: 2 }, ..self }
+    }
+
     /// The keys are the first half of the arguments behind this word, which is searched from that index on.
     pub(super) const fn half_behind(self, word: &'static str, from: i32) -> KeySpec {
         KeySpec { begin: Begin::Keyword(word, from), end: End::Range { last: -1, step: 1, limit: 2 }, ..self }

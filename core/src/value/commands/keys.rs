@@ -41,11 +41,13 @@ pub(super) const COMMANDS: &[Definition] = &basic([
         .splits(Split::Move),
     Definition::new("renamenx", 3, &[TAKE, CREATE.at(2)], Removes, |run| rename(run, false)),
     Definition::new("copy", -3, &[READ, OVERWRITE.at(2)], Adds, copy),
+    Definition::new(".probe", 2, &[INSPECT], Reads, |run| run.out.push(Item::Ok)),
+    Definition::new(".fence", 2, &[INSPECT], Removes, |run| run.out.push(Item::Ok)),
     Definition::new("object|encoding", 3, &[INSPECT.at(2)], Reads, encoding).available(read),
     Definition::new("memory|usage", -3, &[INSPECT.at(2)], Reads, memory_usage).available(read),
 ]);
 
-fn delete(run: &mut Run<'_, '_>) -> Done {
+pub(super) fn delete(run: &mut Run<'_, '_>) -> Done {
     let mut count = 0;
     for key in run.args.from(0) {
         let entry = run.draft.find_to_replace(key)?;

@@ -49,6 +49,18 @@ pub(super) enum Unit {
 }
 
 impl Unit {
+    /// The unit that an argument names, if it is `EX` or one of its kin.
+    #[inline]
+    pub fn named(args: Args<'_>, at: usize) -> Option<Unit> {
+        let units = [
+            ("ex", Unit::Seconds),
+            ("px", Unit::Millis),
+            ("exat", Unit::AtSeconds),
+            ("pxat", Unit::AtMillis),
+        ];
+        units.into_iter().find(|(name, _)| args.is(at, name)).map(|(_, unit)| unit)
+    }
+
     pub fn millis(self) -> u16 {
         if matches!(self, Unit::Seconds | Unit::AtSeconds) { 1_000 } else { 1 }
     }
@@ -94,14 +106,8 @@ pub(super) enum EndOption {
 impl EndOption {
     /// Takes the option at `at` if it is one of these, or the `word` that means `expiry`. Returns how many arguments that were.
     pub fn take(&mut self, args: Args<'_>, at: usize, (word, expiry): (&str, Expiry)) -> Done<usize> {
-        let units = [
-            ("ex", Unit::Seconds),
-            ("px", Unit::Millis),
-            ("exat", Unit::AtSeconds),
-            ("pxat", Unit::AtMillis),
-        ];
-        let (next, count) = match units.into_iter().find(|(name, _)| args.is(at, name)) {
-            Some((_, unit)) => (EndOption::Number(unit, at + 1), 2),
+        let (next, count) = match Unit::named(args, at) {
+            Some(unit) => (EndOption::Number(unit, at + 1), 2),
             None if args.is(at, word) => (EndOption::Word(expiry), 1),
             None => return Ok(0),
         };

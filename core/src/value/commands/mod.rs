@@ -1,4 +1,4 @@
-//! All commands on keys. Source: those of Redis 7.4, with their answers and the order of their errors.
+//! All commands on keys. Source: those of Redis 7.4 and a few later ones, with their answers and the order of their errors.
 //!
 //! A command is a row ([`Definition`]) and a function, both in the file of its type. A [`Call`] is a command with its arguments, and its
 //! answer is a [`Response`]. A single command, a `MULTI` and a script all make calls.
@@ -58,7 +58,7 @@ pub use run::integer;
 pub use stream::news::{News, StreamState};
 pub use stream::rows::{groups_cursor, is_group_row};
 
-const TABLES: [&[Definition]; 16] = [
+const TABLES: [&[Definition]; 17] = [
     string::COMMANDS,
     hash::COMMANDS,
     list::COMMANDS,
@@ -68,6 +68,7 @@ const TABLES: [&[Definition]; 16] = [
     keys::COMMANDS,
     bits::COMMANDS,
     kv::COMMANDS,
+    string::conditional::COMMANDS,
     hyperloglog::COMMANDS,
     geo::COMMANDS,
     sort::COMMANDS,

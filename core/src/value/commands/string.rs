@@ -1,5 +1,7 @@
 //! Strings: any bytes, which some commands read as a number.
 
+pub(super) mod conditional;
+
 use super::available::{Available, read};
 use super::chunks::{OVERSIZED, STRING_BYTES_MAX, Text, is_oversized};
 use super::definition::Effect::{Adds, Exchanges, Reads};

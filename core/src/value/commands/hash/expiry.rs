@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 /// The latest end that Redis takes.
 const END_MS_MAX: u64 = (1 << 46) - 1;
-const NOT_A_COUNT: Fail = Fail::error("ERR Number of fields must be a positive integer");
+pub(super) const NOT_A_COUNT: Fail = Fail::error("ERR Number of fields must be a positive integer");
 const CONDITIONS: [(&str, ExpireWhen); 4] = [
     ("nx", ExpireWhen::NoExpiry),
     ("xx", ExpireWhen::HasExpiry),
@@ -27,7 +27,7 @@ const CHANGED: i64 = 1;
 const DELETED: i64 = 2;
 
 /// The names behind `FIELDS` and their count, which begin at that argument.
-fn names_at(args: Args<'_>, at: usize, not_a_count: Fail) -> Done<&[Bytes]> {
+pub(super) fn names_at(args: Args<'_>, at: usize, not_a_count: Fail) -> Done<&[Bytes]> {
     if !args.is(at, "fields") {
         return Err(Fail::error("ERR Mandatory argument FIELDS is missing or not at the right position"));
     }
@@ -36,37 +36,40 @@ fn names_at(args: Args<'_>, at: usize, not_a_count: Fail) -> Done<&[Bytes]> {
     names.ok_or(Fail::error("ERR The `numfields` parameter must match the number of arguments"))
 }
 
+/// Reads the number in an argument as the end of fields, in Unix milliseconds.
+pub(super) fn end_at(args: Args<'_>, at: usize, unit: Unit, now_ms: u64) -> Done<Option<u64>> {
+    let number =
+        u64::try_from(args.integer(at)?).map_err(|_| Fail::error("ERR invalid expire time, must be >= 0"))?;
+    let millis = number.saturating_mul(unit.millis().into());
+    let (lifetime, base_ms) = match unit.is_span() {
+        true => (Lifetime::For(millis as i64), now_ms),
+        false => (Lifetime::Fixed(Expiry::At(millis)), 0),
+    };
+    if millis.saturating_add(base_ms) > END_MS_MAX {
+        return Err(Fail::Error(format!("ERR invalid expire time in '{}' command", args.name).into()));
+    }
+    Ok(lifetime.at(base_ms).at_ms(None))
+}
+
 /// The arguments of `HEXPIRE` and its kin.
-struct Change<'a> {
-    ends_ms: Option<u64>,
-    when: ExpireWhen,
-    names: &'a [Bytes],
+pub(super) struct Change<'a> {
+    pub ends_ms: Option<u64>,
+    pub when: ExpireWhen,
+    pub names: &'a [Bytes],
 }
 
 impl<'a> Change<'a> {
     fn parse(draft: &mut Draft<'_>, args: Args<'a>, unit: Unit) -> Done<Change<'a>> {
-        let number = u64::try_from(args.integer(1)?)
-            .map_err(|_| Fail::error("ERR invalid expire time, must be >= 0"))?;
-        let millis = number.saturating_mul(unit.millis().into());
-        let (lifetime, base_ms) = match unit.is_span() {
-            true => (Lifetime::For(millis as i64), draft.now_ms()),
-            false => (Lifetime::Fixed(Expiry::At(millis)), 0),
-        };
-        if millis.saturating_add(base_ms) > END_MS_MAX {
-            return Err(Fail::Error(format!("ERR invalid expire time in '{}' command", args.name).into()));
-        }
+        let ends_ms = end_at(args, 1, unit, draft.now_ms())?;
         let when = CONDITIONS.into_iter().find(|(word, _)| args.is(2, word)).map(|(_, when)| when);
         let not_a_count = Fail::error("ERR Parameter `numFields` should be greater than 0");
         let names = names_at(args, 2 + usize::from(when.is_some()), not_a_count)?;
         draft.agreed_ms()?; // The answer says whether the end has passed.
-        Ok(Change {
-            ends_ms: lifetime.at(base_ms).at_ms(None),
-            when: when.unwrap_or(ExpireWhen::Always),
-            names,
-        })
+        Ok(Change { ends_ms, when: when.unwrap_or(ExpireWhen::Always), names })
     }
+
     /// Gives the end to those fields that it would end sooner.
-    fn shorten(&self, draft: &mut Draft<'_>, key: &[u8]) -> Done {
+    pub fn shorten(&self, draft: &mut Draft<'_>, key: &[u8]) -> Done {
         let mut fields = match Fields::open(draft, key) {
             Err(Fail::Error(_)) => return Ok(()), // The hidden key is no hash.
             fields => fields?,

@@ -85,7 +85,7 @@ fn draw_change(
         };
         names.iter().map(of_name).collect()
     };
-    match random.below(10) {
+    match random.below(14) {
         0 => (format!("hpersist {key} {listed}"), each(&|end| end.take().map_or(-1, |_| 1))),
         1 => (format!("hpttl {key} {listed}"), each(&|end| end.map_or(-1, |end| (end - now_ms) as i64))),
         2 => {
@@ -96,6 +96,29 @@ fn draw_change(
             let field = model.entry(names[0].clone()).or_default();
             field.0 += 60;
             (format!("hincrby {key} {} 60", names[0]), [field.0].into())
+        }
+        10 | 11 => {
+            let (new, keeps) = (now_ms - 5 + random.below(40), random.chance(1, 3));
+            for name in names {
+                let old = model.get(name).and_then(|it| it.1);
+                model.insert(name.clone(), (8, if keeps { old } else { Some(new) }));
+            }
+            let end = if keeps { "keepttl".into() } else { format!("pxat {new}") };
+            (format!("hsetex {key} {end} fields {} {} 8", names.len(), names.join(" 8 ")), [1].into())
+        }
+        12 => {
+            let new = Some(now_ms - 5 + random.below(40)).filter(|_| random.chance(2, 3));
+            let of_name = |name| {
+                let field = model.get_mut(name).filter(|it| it.1.is_none_or(|end| end > now_ms))?;
+                field.1 = new;
+                Some(field.0)
+            };
+            let end = new.map_or("persist".into(), |new| format!("pxat {new}"));
+            (format!("hgetex {key} {end} {listed}"), names.iter().filter_map(of_name).collect())
+        }
+        13 => {
+            let values = names.iter().filter_map(|name| model.remove(name)).map(|it| it.0);
+            (format!("hgetdel {key} {listed}"), values.collect())
         }
         4 | 5 => {
             model.extend(names.iter().map(|name| (name.clone(), (7, None))));
@@ -258,4 +281,16 @@ fn an_import_goes_on_behind_parts_that_have_expired() {
     partition.words(Time::at(10), ".load h hash 0 0  3 a v 5 3 b v 15");
     partition.words(Time::at(20), ".load h hash 2 0  3 c v 0 3 d v 30");
     assert_eq!(partition.words(Time::at(20), "hpttl h fields 4 a b c d"), ["-2", "-2", "-1", "10"]);
+}
+
+#[test]
+fn hidden_fields_that_hgetdel_or_hgetex_has_deleted_do_not_return() {
+    for count in [6, 300] {
+        let (mut partition, wrong) =
+            (Partition::with_expiring(count), Time { removes_through_ms: 50, ..Time::at(150) });
+        for line in ["hgetdel h fields 1 2", "hgetex h ex 0 fields 1 3", "hgetex h px 500 fields 1 4"] {
+            assert_eq!(partition.words(wrong, line), [""; 0]);
+        }
+        assert_eq!(partition.words(Time::at(60), "hpttl h fields 3 2 3 4"), ["-2", "-2", "40"]);
+    }
 }
