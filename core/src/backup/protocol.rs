@@ -6,9 +6,9 @@
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 use crate::data::{BackupKey, BackupRange, JournalId};
 use crate::message::{Head, JournalPage, StepId};
-use crate::ring::{Settings, Topology};
+use crate::ring::{Libraries, Settings, Topology};
 use crate::version::Hlc;
-use alloc::{boxed::Box, format, string::String, vec::Vec};
+use alloc::{boxed::Box, format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 use serde::Deserialize;
 
@@ -107,6 +107,8 @@ pub struct Survey {
     pub spread: u16,
     /// The settings of that topology.
     pub settings: Settings,
+    /// Its function libraries.
+    pub libraries: Arc<Libraries>,
     /// Partitions that may lack acknowledged writes.
     pub at_risk: Vec<PartitionId>,
     /// Members that have lost their data, while that loss is not accepted.
@@ -178,7 +180,8 @@ impl Survey {
         }
         self.topology.encode(w.0);
         // A released command refuses the longer answer. It would call its backup complete.
-        let has_settings = self.settings != Settings::default() || self.spread != 0;
+        let has_tail = self.spread != 0 || !self.libraries.all().is_empty();
+        let has_settings = self.settings != Settings::default() || has_tail;
         let has_lists = has_settings || !self.at_risk.is_empty() || !self.lost.is_empty();
         if self.single != 0 || has_lists {
             w.u16(self.single);
@@ -189,11 +192,14 @@ impl Survey {
             w.varint(self.lost.len() as u64);
             self.lost.iter().for_each(|member| w.u16(member.0));
         }
-        if self.spread != 0 {
+        if has_tail {
             self.settings.encode_whole(w);
             w.u16(self.spread);
         } else if has_settings {
             self.settings.encode(w);
+        }
+        if !self.libraries.all().is_empty() {
+            self.libraries.encode(w);
         }
     }
 
@@ -216,7 +222,8 @@ impl Survey {
         }
         let settings = if r.remaining() > 0 { Settings::decode(r)? } else { Settings::default() };
         let spread = if r.remaining() > 0 { r.u16()? } else { 0 };
-        Ok(Survey { store, now_ms, hinted, topology, single, spread, settings, at_risk, lost })
+        let libraries = if r.remaining() > 0 { Arc::new(Libraries::decode(r)?) } else { Arc::default() };
+        Ok(Survey { store, now_ms, hinted, topology, single, spread, settings, libraries, at_risk, lost })
     }
 }
 

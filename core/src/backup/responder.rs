@@ -121,6 +121,7 @@ impl Responder {
             single: view.extension.single,
             spread: view.extension.spread & !view.extension.single,
             settings: view.extension.settings.clone(),
+            libraries: view.extension.libraries.clone(),
             at_risk: source.at_risk().map_err(refused)?,
             lost: lost_members(&view),
         });

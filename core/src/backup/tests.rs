@@ -65,6 +65,7 @@ impl Scripted {
             topology,
             single: 0,
             settings: Default::default(),
+            libraries: Default::default(),
             at_risk: Vec::new(),
             lost: self.lost.to_vec(),
         })

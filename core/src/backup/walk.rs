@@ -70,8 +70,9 @@ impl Walk {
         for partition in (0..topology.partition_count()).map(PartitionId) {
             cluster.check_enough(&keyspaces, partition).map_err(Failure::Unavailable)?;
         }
-        let Survey { single, spread, ref settings, .. } = *cluster.newest;
-        let extension = Extension { single, spread, settings: settings.clone(), ..Extension::default() };
+        let Survey { single, spread, ref settings, ref libraries, .. } = *cluster.newest;
+        let (settings, libraries) = (settings.clone(), libraries.clone());
+        let extension = Extension { single, spread, settings, libraries, ..Extension::default() };
         out.push_back(Output::Begin(Box::new(Header { began_ms, topology, extension: extension.clone() })));
         Ok(Walk {
             cluster,

@@ -23,6 +23,7 @@ mod verb;
 mod wait;
 
 mod cluster_client;
+pub mod library_fence;
 
 mod task;
 

@@ -237,6 +237,7 @@ impl Task {
     pub fn keyspace(&self) -> KeyspaceId {
         match &self.kind {
             TaskKind::Batch(batch) => batch.keyspace().unwrap_or(self.keyspace),
+            TaskKind::Step(step) => step.keyspace().unwrap_or(self.keyspace),
             _ => self.keyspace,
         }
     }

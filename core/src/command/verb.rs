@@ -24,7 +24,8 @@ macro_rules! verbs {
 
 verbs! {
     Scan, Keys, RandomKey, DbSize, FlushDb, FlushAll, Object, Memory, Multi, Exec, Discard, Watch, Unwatch,
-    Eval, EvalSha, EvalRo, EvalShaRo, Script, Ping, Echo, Hello, Auth, Acl, Quit, Reset, Select, Client,
+    Eval, EvalSha, EvalRo, EvalShaRo, Script, FCall, FCallRo, Function, Ping, Echo, Hello, Auth, Acl, Quit,
+    Reset, Select, Client,
     ReadOnly, ReadWrite, Asking, Cluster, Command, Config, Info, SlowLog, Monitor, Latency, Module, Time, Role,
     Wait, WaitAof, KvExplain, XGroup, XInfo, Publish, SPublish, Subscribe, PSubscribe, SSubscribe, Unsubscribe,
     PUnsubscribe, SUnsubscribe, PubSub,
@@ -45,7 +46,7 @@ impl Verb {
 
     /// Whether the command may send a message without naming a key.
     pub(super) fn may_publish(self) -> bool {
-        matches!(self, Verb::Publish | Verb::Eval | Verb::EvalSha)
+        matches!(self, Verb::Publish | Verb::Eval | Verb::EvalSha | Verb::FCall)
     }
 
     /// Whether the command may be planned while earlier ones wait for their turn. Planning it must change
@@ -55,7 +56,7 @@ impl Verb {
         match self {
             Data | Object | XGroup | XInfo | Keys | DbSize | RandomKey | FlushDb => true,
             Multi | Exec | Discard | Watch | Unwatch | Eval | EvalSha | EvalRo | EvalShaRo => true,
-            Publish | SPublish | Ping | Echo | Asking => true,
+            FCall | FCallRo | Publish | SPublish | Ping | Echo | Asking => true,
             Select => integer(args.get(1)) == Some(keyspace.0.into()),
             Client => is(args.get(1), "caching") || is(args.get(1), "reply"),
             _ => false,

@@ -152,7 +152,7 @@ fn note_difference(script: &Script, draft: &mut Draft<'_>, call: &Call, other_ke
         return;
     }
     let (cause, command) = match (other_key, call.definition.name.strip_prefix('.')) {
-        (Some(_), _) => (Cause::UndeclaredKey, "eval"),
+        (Some(_), _) => (Cause::UndeclaredKey, if script.is_function { "fcall" } else { "eval" }),
         (None, Some("flush")) => (Cause::AllKeysInScript, "flushdb"),
         (None, Some(name)) => (Cause::AllKeysInScript, name),
         (None, None) => return,

@@ -6,21 +6,25 @@
 //! ```text
 //!  ├ protocol u16 ┼ redundant ┼ at risk ┼ merging ┼ put back ┼ former lineages ┼ recovered epoch ┼ tail ┤    a count before each list
 //!  tail:      nothing, or ├ single u16 ┤, or ├ single u16 ┼ voters ┼ newcomers ┼ ancestors ┼ forked ┼ to merge ┼ old copies ┼ misled ┼ spare ┼ recovered hash u64 ┼ [settings] ┼ [learning u8] ┼ [rest] ┤
-//!  rest:      ├ lead zones ┼ waiting moves ┼ former copies u8 ┼ [cluster ports] ┼ [spread u16] ┼ [sharding] ┤    only behind the gate of protocol 7
+//!  rest:      ├ lead zones ┼ waiting moves ┼ former copies u8 ┼ [cluster ports] ┼ [spread u16] ┼ [functions] ┼ [sharding] ┤    only behind the gate of protocol 7
+//!  functions: ├ 255 ┼ epoch varint ┼ libraries ┤
 //!  port:      ├ member u16 ┼ address ┤
 //!  waiting:   ├ partition u16 ┼ target ┼ receivers ┤
 //!  put back:  ├ member u16 ┼ start u64 ┼ epoch varint ┤
 //! ```
 
 use super::ancestry::Ancestor;
+use super::libraries::Libraries;
 use super::settings::Settings;
 use super::sharding::Sharding;
 use super::topology::Topology;
 use crate::base::{DecodeError, Epoch, MemberId, PartitionId, Reader, Writer};
-use alloc::{string::String, vec::Vec};
+use alloc::{string::String, sync::Arc, vec::Vec};
 
 /// The first peer protocol whose members read an [`Extension`].
 const EXTENSION_PROTOCOL: u16 = 4;
+/// Stands before the libraries. A sharding begins with the number of its keyspace, which is lower.
+const LIBRARIES_MARK: u8 = 255;
 
 /// The part of a decision that is not in the [`Topology`]. It is empty in what a cluster of format 0 or 1 has decided.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -82,6 +86,10 @@ pub struct Extension {
     pub spread: u16,
     /// The keyspace that is being sharded.
     pub sharding: Option<Sharding>,
+    /// The function libraries.
+    pub libraries: Arc<Libraries>,
+    /// The epoch that has changed them last, or 0 if all members of this lineage have begun with them.
+    pub libraries_epoch: Epoch,
 }
 
 /// A move that is put off, because some of the members that would gain the partition have no room for it. The partition's
@@ -212,7 +220,7 @@ impl Extension {
             || !self.waiting.is_empty()
             || self.former_copies > 0
             || !self.cluster_ports.is_empty()
-            || self.has_sharding();
+            || self.has_tail();
         let has_settings = self.settings != Settings::default() || self.is_learning || has_rest;
         let has_lists = has_settings || !self.voters.is_empty() || !self.ancestors.is_empty();
         if self.single != 0 || has_lists {
@@ -257,21 +265,31 @@ impl Extension {
             }
         }
         w.u8(self.former_copies);
-        if !self.cluster_ports.is_empty() || self.has_sharding() {
+        if !self.cluster_ports.is_empty() || self.has_tail() {
             w.varint(self.cluster_ports.len() as u64);
         }
         for (member, address) in &self.cluster_ports {
             w.u16(member.0);
             w.bytes(address.as_bytes());
         }
-        if self.has_sharding() {
+        if self.has_tail() {
             w.u16(self.spread);
+        }
+        if self.has_libraries() {
+            w.u8(LIBRARIES_MARK);
+            w.varint(self.libraries_epoch.0);
+            self.libraries.encode(w);
         }
         self.sharding.iter().for_each(|sharding| sharding.encode(w));
     }
 
-    fn has_sharding(&self) -> bool {
-        self.spread != 0 || self.sharding.is_some()
+    /// Whether anything follows the cluster ports.
+    fn has_tail(&self) -> bool {
+        self.spread != 0 || self.sharding.is_some() || self.has_libraries()
+    }
+
+    fn has_libraries(&self) -> bool {
+        self.libraries.last_change().is_some() || self.libraries_epoch > Epoch(0)
     }
 
     fn decode_rest(&mut self, r: &mut Reader<'_>) -> Result<(), DecodeError> {
@@ -301,6 +319,10 @@ impl Extension {
             return Err(r.error("cluster ports in order"));
         }
         self.spread = if r.remaining() > 0 { r.u16()? } else { 0 };
+        if r.clone().u8() == Ok(LIBRARIES_MARK) {
+            r.u8()?;
+            (self.libraries_epoch, self.libraries) = (Epoch(r.varint()?), Arc::new(Libraries::decode(r)?));
+        }
         self.sharding = (r.remaining() > 0).then(|| Sharding::decode(r)).transpose()?;
         Ok(())
     }

@@ -14,6 +14,7 @@ pub fn is_needed(old: (&Topology, &Extension), new: (&Topology, &Extension)) -> 
     let (before, after) = (&old.1.settings, &new.1.settings);
     before.keyspace_events != after.keyspace_events
         || old.1.sharding != new.1.sharding
+        || old.1.libraries_epoch != new.1.libraries_epoch
         || old.1.single & !new.1.single != 0
         || old.0.keyspaces.iter().any(|known| {
             before.limits_of(known.id) != after.limits_of(known.id)

@@ -48,3 +48,16 @@ pub fn bytes(topology: &Topology) -> Vec<u8> {
     assert_eq!(Topology::decode(&mut Reader::new(&bytes)).as_ref(), Ok(topology));
     bytes
 }
+
+/// A library whose functions have no flags.
+pub fn library(name: &str, code: &str, functions: &[&str]) -> Arc<super::Library> {
+    let bytes = |text: &str| bytes::Bytes::copy_from_slice(text.as_bytes());
+    let function = |name: &&str| super::Function { name: bytes(name), description: None, flags: 0 };
+    Arc::new(super::Library::new(bytes(name), bytes(code), functions.iter().map(function).collect(), false))
+}
+
+/// The libraries after `before` has got one with this code, by the change of that id.
+pub fn loaded(before: &super::Libraries, code: &str, id: u64) -> Arc<super::Libraries> {
+    let change = super::LibraryChange::Load { library: library("a", code, &["f"]), replaces: true };
+    Arc::new(before.after(&change, id).unwrap().unwrap())
+}

@@ -2,8 +2,8 @@
 //!
 //! `ring` knows no values, no clocks and no sockets. A [`View`] carries liveness, but it is never judged here. Read
 //! `slot`, `topology` and `view` first; `claim` and `placement` then say how partitions are shared out.
-//! `placement`, `extension`, `settings`, `sharding`, `ancestry`, `fence`, `zones`, `disk_use`, `cluster_view` and `slot_map` are
-//! wiring between the control plane and the shards, and no part of the crate's stable interface.
+//! `placement`, `extension`, `settings`, `libraries`, `sharding`, `ancestry`, `fence`, `zones`, `disk_use`, `cluster_view` and
+//! `slot_map` are wiring between the control plane and the shards, and no part of the crate's stable interface.
 
 mod slot;
 mod topology;
@@ -16,6 +16,7 @@ mod disk_use;
 mod extension;
 #[doc(hidden)]
 pub mod fence;
+mod libraries;
 mod placement;
 mod report;
 mod settings;
@@ -41,6 +42,8 @@ pub use cluster_view::{
 pub use disk_use::{DiskSpace, DiskUse, Disks, LARGE_COUNT_MAX, ShardUse, Stop};
 #[doc(hidden)]
 pub use extension::{Extension, PutBack, WaitingMove};
+#[doc(hidden)]
+pub use libraries::{Function, LIBRARY_BYTES_MAX, Libraries, Library, LibraryChange, LibraryError};
 #[doc(hidden)]
 pub use placement::{Placement, TOKEN_COUNT_DEFAULT, TOKEN_COUNT_MAX};
 pub use report::Report;

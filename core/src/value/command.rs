@@ -36,12 +36,12 @@ impl Packed {
     }
 }
 
-/// A call of a script. The core knows only its keys.
+/// A call of a script or of a function. The core knows only its keys.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Script {
     /// The keys that it declares.
     pub keys: Vec<Bytes>,
-    /// The hash of its text.
+    /// The hash of its text, or the name of the function.
     pub name: Bytes,
     /// It is not encoded with the call: a request carries it once, and only if the proposer may lack it.
     pub text: Bytes,
@@ -49,6 +49,8 @@ pub struct Script {
     pub words: Vec<Bytes>,
     /// It is refused any write, so it runs without a step. It is encoded with its text.
     pub only_reads: bool,
+    /// It has no text: the node that runs it finds the name among its libraries. Only behind the gate of protocol 7.
+    pub is_function: bool,
 }
 
 /// Runs scripts. The driver of a shard lends it.
@@ -56,6 +58,13 @@ pub trait Interpreter {
     /// Runs a script, and returns its answer. With `Err` its changes are taken back. It ends when the draft's budget does, and
     /// notes that in the draft.
     fn run(&mut self, script: &Script, draft: &mut Draft<'_>) -> Result<Bytes, Bytes>;
+}
+
+impl Script {
+    /// Whether a request carries its text apart from it, and only if the proposer may lack that.
+    pub fn travels_by_name(&self) -> bool {
+        !self.only_reads && !self.is_function
+    }
 }
 
 impl From<Call> for Command {
@@ -141,7 +150,12 @@ impl Command {
                 w.bytes(&packed.bytes);
             }
             Command::Script(script) => {
-                w.u8(if script.only_reads { 3 } else { 1 });
+                w.u8(match (script.is_function, script.only_reads) {
+                    (false, false) => 1,
+                    (false, true) => 3,
+                    (true, false) => 4,
+                    (true, true) => 5,
+                });
                 w.bytes(&script.name);
                 if script.only_reads {
                     w.bytes(&script.text);
@@ -154,11 +168,11 @@ impl Command {
     pub fn decode(r: &mut Reader<'_>) -> Result<Command, DecodeError> {
         match r.u8()? {
             0 => Call::decode(r).map(Command::from),
-            tag @ (1 | 3) => {
-                let (name, only_reads) = (r.owned()?, tag == 3);
+            tag @ (1 | 3..=5) => {
+                let (name, only_reads, is_function) = (r.owned()?, matches!(tag, 3 | 5), tag >= 4);
                 let text = if only_reads { r.owned()? } else { Bytes::new() };
                 let (keys, words) = (decode_words(r)?, decode_words(r)?);
-                Ok(Command::Script(Box::new(Script { keys, name, text, words, only_reads })))
+                Ok(Command::Script(Box::new(Script { keys, name, text, words, only_reads, is_function })))
             }
             2 => {
                 Ok(Command::Packed(Box::new(Packed { key: r.owned()?, other_key: None, bytes: r.owned()? })))

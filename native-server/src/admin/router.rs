@@ -2,8 +2,8 @@
 
 use super::cluster::departure::{self, DepartureQuery, ZoneQuery};
 use super::cluster::{
-    client_calls, clock, compaction, keyspaces, lead_zones, loss, named_clients, preflight, sharding,
-    subscribers,
+    client_calls, clock, compaction, keyspaces, lead_zones, libraries, loss, named_clients, preflight,
+    sharding, subscribers,
 };
 use super::http::{budget, guard, login, page};
 use super::keys::largest_keys;
@@ -64,6 +64,7 @@ pub fn router(admin: Admin, hub: Hub) -> Router {
         .route("/backup/journal", get(backup::journal))
         .route("/backup/done", post(last_backup::done).with_state(last_backup))
         .route("/users", post(client_calls::add_users))
+        .route("/functions", get(libraries::list).post(libraries::load))
         .merge(of_keyspace.clone())
         .nest("/keyspace/{number}", of_keyspace)
         .merge(shared)

@@ -6,6 +6,7 @@ pub mod members;
 pub mod usage;
 
 use crate::reactor::Shared;
+use kvorum_core::base::Epoch;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use tokio::sync::{Mutex, Semaphore, watch};
@@ -16,12 +17,22 @@ pub struct Admin {
     pub shared: Arc<Shared>,
     /// Held while the cluster decides a change of users for this node.
     pub changing_users: Arc<Mutex<()>>,
+    pub libraries: Arc<LibraryTurns>,
     /// Each open console holds a permit.
     pub consoles: Arc<Semaphore>,
     /// The requests that the admin port has sent to shards.
     pub request_count: Arc<AtomicU64>,
     pool: members::Pool,
     cpu_before: watch::Receiver<usage::CpuSample>,
+}
+
+/// The changes of function libraries at this node take turns in each of their parts.
+#[derive(Default)]
+pub struct LibraryTurns {
+    pub compiling: Mutex<()>,
+    pub deciding: Mutex<()>,
+    /// No call can run libraries from before this epoch.
+    pub enforced: Mutex<Epoch>,
 }
 
 /// Creates the state, and spawns the tasks that maintain it.
@@ -31,6 +42,7 @@ pub fn start(shared: Arc<Shared>, console_count_max: usize) -> Admin {
     Admin {
         shared,
         changing_users: Arc::default(),
+        libraries: Arc::default(),
         consoles: Arc::new(Semaphore::new(console_count_max)),
         request_count: Arc::default(),
         pool,

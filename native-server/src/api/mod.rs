@@ -4,6 +4,7 @@
 //! `api` knows no sockets and no running node. Each part imports only those listed before it.
 
 pub(crate) mod can_stop;
+pub(crate) mod libraries;
 pub mod percent;
 pub mod reports;
 pub(crate) mod sharding;

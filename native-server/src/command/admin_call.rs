@@ -4,6 +4,7 @@
 use super::arguments::CommandError;
 use super::census::Census;
 use super::client::ListedClient;
+use super::script::LibrarySource;
 use crate::host::resp::{OwnedArgs, Protocol};
 use crate::shared::access::{Actor, Change, Credentials, Login, LoginError};
 use bytes::Bytes;
@@ -17,6 +18,8 @@ pub enum AdminCall {
     LogIn(Credentials, Option<Hello>),
     /// Have the cluster decide this.
     ChangeUsers(Actor, Change),
+    /// Have the cluster decide this, and put it in force.
+    ChangeLibraries(Actor, LibraryRequest),
     /// Ask all members for their subscribers.
     CountSubscribers(Census),
     /// Ask all members for their named clients, for this `CLIENT LIST`.
@@ -27,13 +30,40 @@ pub enum AdminCall {
     AwaitFeed(OwnedArgs),
 }
 
+/// A change of the function libraries.
+#[derive(Debug)]
+pub struct LibraryRequest {
+    /// What is asked.
+    pub command: LibraryCommand,
+    /// Its client sends it to each master. So it succeeds if it is done already.
+    pub may_be_repeated: bool,
+}
+
+/// The subcommands of `FUNCTION` that change the libraries.
+#[derive(Debug)]
+pub enum LibraryCommand {
+    /// `LOAD`.
+    Load {
+        /// The code.
+        source: LibrarySource,
+        /// `REPLACE`.
+        replaces: bool,
+    },
+    /// `DELETE` of that name.
+    Delete(Bytes),
+    /// `FLUSH`.
+    Flush,
+}
+
 /// The result of an [`AdminCall`].
 #[derive(Debug)]
 pub enum AdminCallDone {
     /// The password was checked.
     Checked(Credentials, Result<Login, LoginError>, Option<Hello>),
-    /// A user or a setting was made or changed.
+    /// A user or a setting was made or changed, or libraries were deleted.
     Set,
+    /// The library of that name is in force.
+    Loaded(Bytes),
     /// So many users were deleted.
     Deleted(usize),
     /// So many clients subscribe to each name.

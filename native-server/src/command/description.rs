@@ -220,7 +220,7 @@ mod tests {
     #[test]
     fn each_name_is_described_once_and_found() {
         assert!(all().is_sorted_by(|one, other| one.name < other.name));
-        assert!(refusal_of(b"FCALL").is_some_and(|reason| reason.contains("EVAL")));
+        assert!(refusal_of(b"SWAPDB").is_some_and(|reason| reason.contains("`kvorum export`")));
         assert!(refusal_of(b"Lcs").is_some_and(|reason| reason.contains("GET both")));
         for name in ["DUMP", "RESTORE", "MIGRATE"] {
             let reason = refusal_of(name.as_bytes()).unwrap();

@@ -108,6 +108,7 @@ impl AdminCallDone {
                 login::finish(&given, outcome, hello, session, node, out)
             }
             AdminCallDone::Set => out.ok(),
+            AdminCallDone::Loaded(name) => out.bulk(&name),
             AdminCallDone::Deleted(count) => out.integer(count as i64),
             AdminCallDone::Counted(census, counts) => encode_response(&census.answer(&counts), out),
             AdminCallDone::Listed(command, others) => {

@@ -2,7 +2,7 @@
 //!
 //! Read `dispatch` first, which turns a command into a [`Plan`]. It is answered in one of three ways. [`local`] answers from what the thread
 //! knows. A command for one shard becomes an [`Op`](kvorum_core::data::Op) with an [`Answer`](kvorum_core::command::Answer) that says how to encode the reply. A command
-//! that takes several requests becomes a [`Task`]. Logins and changes of users may wait for an [`AdminCall`].
+//! that takes several requests becomes a [`Task`]. Logins and changes of users or libraries may wait for an [`AdminCall`].
 //!
 //! The core routes the commands on keys and transactions, and knows what they do. `command` knows no sockets and no threads.
 //!
@@ -44,7 +44,9 @@ mod admin_call;
 
 mod plan;
 
-// The planners.
+mod function;
+
+// The other planners.
 mod acl;
 mod eval;
 mod in_core;
@@ -61,12 +63,13 @@ mod sentinel;
 
 mod dispatch;
 
-pub use admin_call::{AdminCall, AdminCallDone};
+pub use admin_call::{AdminCall, AdminCallDone, LibraryCommand, LibraryRequest};
 pub use arguments::CommandError;
 pub use census::Census;
 pub use client::{ClientInfo, ListedClient};
 pub use dispatch::{plan, plan_plain};
 
+pub use function::check_gate;
 pub use kvorum_core::command::{
     Interruption, LocalJob, Moment, ScanWalk, Task, refusal_message, reply_bytes,
 };
@@ -76,7 +79,7 @@ pub use monitor::Monitors;
 pub use node::{CommandStats, NodeFacts, NodeLoad, NodeSettings, Sentinel};
 pub use plan::Plan;
 pub use pubsub::leave_shard_channel;
-pub use script::{CpuMeter, Lua, Scripts};
+pub use script::{CpuMeter, LibrarySource, Lua, Scripts};
 pub use session::Session;
 pub use slow_log::{OwnWork, SlowCommand, Summary, begins_with_key};
 pub use table::{CommandId, Row, Verb, find, specs};

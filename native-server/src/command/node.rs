@@ -9,6 +9,7 @@ use crate::host::certificates::Certificates;
 use crate::host::tuning::Tuning;
 use crate::shared::access::Access;
 use crate::shared::budget::Budget;
+use crate::shared::libraries::CurrentLibraries;
 use crate::shared::member_states::{MemberStates, is_one_server};
 use crate::shared::pubsub::Channels;
 use crate::shared::recipient::Address;
@@ -52,6 +53,8 @@ pub struct NodeSettings {
     pub step_bytes_max: u64,
     /// The settings that can change.
     pub tuning: Arc<Tuning>,
+    /// The functions that it runs.
+    pub libraries: Arc<CurrentLibraries>,
     /// Its slow commands.
     pub slow_log: Arc<SlowLog>,
     /// Its clients that have sent `MONITOR`.

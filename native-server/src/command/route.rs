@@ -10,7 +10,7 @@ use super::plan::Plan;
 use super::scope::caller_of;
 use super::session::Session;
 use super::table::{Spec, Verb};
-use super::{acl, eval, in_core, local, login, notifications, pubsub, rights, tracking};
+use super::{acl, eval, function, in_core, local, login, notifications, pubsub, rights, tracking};
 use crate::host::resp::{Args, Replies};
 use crate::shared::pubsub::Topic;
 use kvorum_core::command::{AllKeys, route, route_all_keys};
@@ -129,6 +129,7 @@ fn plan_own(
         | Verb::Acl
         | Verb::PubSub
         | Verb::Script
+        | Verb::Function
         | Verb::XGroup
         | Verb::XInfo
             if is(args.get(1), "help") =>
@@ -155,6 +156,8 @@ fn plan_own(
         Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo | Verb::Script => {
             eval::plan(spec, args, session, node, now_ms, out)
         }
+        Verb::FCall | Verb::FCallRo => eval::plan_function(spec, args, session, node, now_ms),
+        Verb::Function => function::plan(spec, args, session, node, out),
         Verb::Publish
         | Verb::SPublish
         | Verb::Subscribe

@@ -55,7 +55,9 @@ impl Summary {
     pub fn of_transaction(transaction: &Transaction) -> Summary {
         let (name, first): (&str, &[u8]) = match (&transaction.commands[..], transaction.only_call()) {
             (_, Some(call)) => (call.definition.name.trim_start_matches('.'), transaction.key()),
-            ([Command::Script(script)], _) => ("evalsha", &script.name),
+            ([Command::Script(script)], _) => {
+                (if script.is_function { "fcall" } else { "evalsha" }, &script.name)
+            }
             _ => ("exec", &[]),
         };
         let mut summary = Summary { command: find(name.as_bytes()).map(|spec| spec.id), ..Summary::NONE };
@@ -71,11 +73,9 @@ impl Summary {
 
     /// Whether this command runs scripts.
     pub fn may_run_script(&self) -> bool {
+        use Verb::*;
         let verb = self.command.map(|id| id.spec().verb);
-        matches!(
-            verb,
-            Some(Verb::Eval | Verb::EvalRo | Verb::EvalSha | Verb::EvalShaRo | Verb::Script | Verb::Exec)
-        )
+        matches!(verb, Some(Eval | EvalRo | EvalSha | EvalShaRo | Script | FCall | FCallRo | Exec))
     }
 
     /// Whether this command may have become that transaction.
@@ -88,6 +88,7 @@ impl Summary {
             Verb::EvalSha | Verb::EvalShaRo => {
                 script.is_some_and(|it| it.name.eq_ignore_ascii_case(self.kept_bytes()))
             }
+            Verb::FCall | Verb::FCallRo => script.is_some_and(|it| it.name.starts_with(self.kept_bytes())),
             _ => transaction.only_call().is_some_and(|call| {
                 let has_key =
                     spec.description.keys[0] != 1 || transaction.key().starts_with(self.kept_bytes());

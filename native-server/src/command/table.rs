@@ -94,7 +94,7 @@ static TABLE: LazyLock<(Vec<Spec>, [Option<CommandId>; INDEX_SIZE])> = LazyLock:
         let (id, name) = (CommandId(number.expect("there are at most 255 commands")), description.name);
         let verb = Verb::of(name);
         let subcommands: Vec<_> = subcommands_of(name).collect();
-        let may_write = matches!(verb, Verb::Exec | Verb::Eval | Verb::EvalSha)
+        let may_write = matches!(verb, Verb::Exec | Verb::Eval | Verb::EvalSha | Verb::FCall)
             || subcommands.iter().chain([&description]).any(|it| it.flags.contains(&"write"));
         specs.push(Spec { id, verb, name, description, may_write, subcommands, first_row });
         first_row += subcommands_of(name).count();

@@ -201,7 +201,9 @@ pub fn on_planned(spec: &Spec, args: Args<'_>, plan: &mut Plan, session: &mut Se
     let command = spec.description_for(args.get(1));
     let reads = match spec.verb {
         // A step tells what its scripts have read. One in a `MULTI` may not become a step, so it counts as reading all its keys.
-        Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo => !is_strong || is_in_multi,
+        Verb::Eval | Verb::EvalSha | Verb::EvalRo | Verb::EvalShaRo | Verb::FCall | Verb::FCallRo => {
+            !is_strong || is_in_multi
+        }
         _ => command.flags.contains(&"readonly"),
     };
     let is_cached = if *has_caching { !options.opts_out } else { !options.opts_in };

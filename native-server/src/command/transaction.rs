@@ -39,6 +39,7 @@ fn is_subscribing(spec: Option<&Spec>) -> bool {
 fn is_harmless(spec: &Spec, args: Args<'_>) -> bool {
     let harmless: &[&str] = match spec.verb {
         Verb::Script => &["load", "exists"],
+        Verb::Function => &["list", "stats"],
         Verb::Config => &["get"],
         Verb::Client => &[
             "id",

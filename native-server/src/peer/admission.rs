@@ -169,10 +169,12 @@ pub fn censor(
             }
             Some(ControlMessage::Introduction(introduction))
         }
-        // A former member needs the topology to see that it has left, but not the users. It cannot adopt one that lacks its store.
+        // A former member needs the topology to see that it has left, but not the users or the libraries. It cannot adopt one
+        // that lacks its store.
         ControlMessage::Welcome { bytes } if was_member => {
-            let (mut topology, extension) = Topology::decode_extended(&mut Reader::new(&bytes)).ok()?;
+            let (mut topology, mut extension) = Topology::decode_extended(&mut Reader::new(&bytes)).ok()?;
             topology.users.clear();
+            extension.libraries = Default::default();
             let mut bytes = Vec::new();
             topology.encode_extended(&extension, &mut bytes);
             (!has_store(&topology, hello.store)).then(|| ControlMessage::Welcome { bytes: bytes.into() })

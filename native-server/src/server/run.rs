@@ -378,6 +378,7 @@ fn settings(
         shard_count,
         tuning: Tuning::new(options.tunables(), connections_limit).into(),
         slow_log: Arc::default(),
+        libraries: Arc::default(),
         monitors: crate::command::Monitors::new(budget.bytes_max()).into(),
         members: MemberStates::new(channels.clone()).into(),
         channels,

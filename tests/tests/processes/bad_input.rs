@@ -81,9 +81,11 @@ fn commands_that_cannot_be_are_refused_in_the_words_of_redis() {
     for (args, said) in cases {
         assert_eq!(client.ask(args).unwrap().error(), *said, "{args:?}");
     }
-    for (args, said) in
-        [(&["FCALL", "f", "0"][..], "EVAL"), (&["SELECT", "2"], "ERR"), (&["LCS", "k", "v"], "GET both")]
-    {
+    for (args, said) in [
+        (&["FUNCTION", "DUMP"][..], "FUNCTION LIST WITHCODE"),
+        (&["SELECT", "2"], "ERR"),
+        (&["LCS", "k", "v"], "GET both"),
+    ] {
         let reply = client.ask(args).unwrap();
         assert!(reply.error().starts_with("ERR") && reply.error().contains(said), "{args:?}: {reply:?}");
     }

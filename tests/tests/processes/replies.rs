@@ -48,7 +48,8 @@ fn wrong_commands_are_named_and_the_connection_goes_on() {
         ("SET k v NX", "-NOAPSAFE"),
         ("SET k v GET", "-NOAPSAFE"),
         ("GETSET k v", "-NOAPSAFE"),
-        ("FCALL x 0", "-ERR unsupported command 'FCALL'"),
+        ("FCALL x 0", "-ERR Function not found"),
+        ("FUNCTION DUMP", "-ERR unsupported command 'function|dump'"),
         ("LCS l 1", "-ERR unsupported command 'LCS'"),
         ("KV.PUT k v CONTEXT 00ff", "-ERR"),
     ] {

@@ -3,7 +3,7 @@
 //! The proposer does nothing if the answer is larger than the room that the client has been given. Then the step is asked again once
 //! there is room.
 
-use crate::base::Micros;
+use crate::base::{KeyspaceId, Micros};
 use crate::command::answer::{Moment, UNEXPECTED, encode};
 use crate::command::publication::{Publication, encoded_count, may_publish, take_publications};
 use crate::command::queue::Watched;
@@ -21,6 +21,8 @@ const COMMAND_ANSWER_BYTES: u32 = 128;
 pub trait LocalScript: core::fmt::Debug + Send {
     /// Goes on with `transaction`.
     fn pull(&mut self, transaction: &Transaction) -> Next;
+    /// The keyspace of what was pulled last, unless that is the client's.
+    fn keyspace(&self) -> Option<KeyspaceId>;
     /// What a worker is to run in place of the request that is pulled next, if that is so.
     fn job(&self, transaction: &Transaction) -> Option<LocalJob>;
     /// Takes the reply to its read. Gives it back if it is a refusal, or the reply of its job.
@@ -156,6 +158,12 @@ impl OneStep {
     pub fn is_script_due(&self) -> bool {
         self.local.is_some() && matches!(self.state, State::Due)
     }
+
+    /// See [`LocalScript::keyspace`].
+    pub fn keyspace(&self) -> Option<KeyspaceId> {
+        self.local.as_ref()?.keyspace()
+    }
+
     /// See [`LocalScript::job`].
     pub fn job(&self) -> Option<LocalJob> {
         self.local.as_ref().filter(|_| self.is_script_due())?.job(&self.transaction)

@@ -335,6 +335,9 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
     for setting in requests.settings.iter().filter(|setting| setting.is_open(requests.extension)) {
         setting.apply(&mut extension);
     }
+    if extension.libraries.last_change() != requests.extension.libraries.last_change() {
+        extension.libraries_epoch = next.epoch;
+    }
     extension.cluster_ports.retain(|(id, _)| next.member(*id).is_some());
     sharding::decide(&next, &mut extension, topology, requests, is_accepted);
     if fence::is_needed((topology, requests.extension), (&next, &extension)) {

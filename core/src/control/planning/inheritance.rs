@@ -1,4 +1,4 @@
-//! Keyspaces and users that a kept member knows and the founder of a recovered cluster does not.
+//! Keyspaces, users and libraries that a kept member knows and the founder of a recovered cluster does not.
 //!
 //! `kvorum recover --keep` builds the new topology from one folder. Another survivor may know a later epoch, with a new
 //! keyspace or without a deleted user. It keeps its old topology when it changes over, proposes those settings, and
@@ -7,8 +7,8 @@
 use super::sharding::after_recovery;
 use crate::base::Reader;
 use crate::control::consensus::decided::ancestry;
-use crate::ring::{Ancestry, Extension, Keyspace, Settings, Sharding, Topology};
-use alloc::vec::Vec;
+use crate::ring::{Ancestry, Extension, Keyspace, Libraries, Settings, Sharding, Topology};
+use alloc::{sync::Arc, vec::Vec};
 
 /// The settings of the last topology that this node had in its former lineage.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +22,7 @@ pub(crate) struct Inheritance {
     pub spread: u16,
     pub sharding: Option<Sharding>,
     pub settings: Settings,
+    pub libraries: Arc<Libraries>,
     /// The founder may have missed a raise, on which these settings and this node's journals rely.
     pub protocol: u16,
 }
@@ -39,6 +40,7 @@ impl Inheritance {
             spread: extension.spread,
             sharding: after_recovery(extension.sharding),
             settings: extension.settings,
+            libraries: extension.libraries,
             protocol: extension.protocol,
         })
     }

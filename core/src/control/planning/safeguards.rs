@@ -90,6 +90,7 @@ pub(super) fn extend(
         extension.single = inheritance.single;
         (extension.spread, extension.sharding) = (inheritance.spread, inheritance.sharding);
         extension.settings.clone_from(&inheritance.settings);
+        extension.libraries.clone_from(&inheritance.libraries);
         next.keyspaces.clone_from(&inheritance.keyspaces);
         next.users.clone_from(&inheritance.users);
         (extension.recovered_epoch, extension.recovered_hash) =

@@ -2,8 +2,8 @@
 
 use super::departure::{self, Obstacle};
 use crate::base::{MemberId, Order};
-use crate::ring::{ClusterView, Extension, Liveness, zones};
-use alloc::{format, string::String, vec::Vec};
+use crate::ring::{ClusterView, Extension, Libraries, Liveness, zones};
+use alloc::{format, string::String, sync::Arc, vec::Vec};
 
 /// The request that a setting has this value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,6 +14,8 @@ pub enum Setting {
     LeadZones(Vec<String>),
     /// A member's own entry of [`Extension::cluster_ports`].
     ClusterPort(MemberId, Option<String>),
+    /// A compare-and-set of [`Extension::libraries`]. Of two that follow the same libraries, only one is decided.
+    Libraries(Arc<Libraries>),
 }
 
 impl Setting {
@@ -30,6 +32,7 @@ impl Setting {
             Setting::KeyspaceEvents(classes) => extension.settings.keyspace_events == *classes,
             Setting::LeadZones(zones) => extension.lead_zones == *zones,
             Setting::ClusterPort(member, address) => extension.cluster_port_of(*member) == address.as_deref(),
+            Setting::Libraries(new) => extension.libraries.includes(new) == Some(true),
         }
     }
 
@@ -54,7 +57,8 @@ impl Setting {
 
     /// Whether it would change anything, and all members would understand that.
     pub(in crate::control) fn is_open(&self, extension: &Extension) -> bool {
-        !self.is_done(extension)
+        !matches!(self, Setting::Libraries(new) if !new.follows(&extension.libraries))
+            && !self.is_done(extension)
             && (extension.allows_protocol_7() || matches!(self, Setting::KeyspaceEvents(_)))
     }
 
@@ -62,6 +66,7 @@ impl Setting {
         match self {
             Setting::KeyspaceEvents(classes) => extension.settings.keyspace_events = *classes,
             Setting::LeadZones(zones) => extension.lead_zones.clone_from(zones),
+            Setting::Libraries(new) => extension.libraries = new.clone(),
             Setting::ClusterPort(member, address) => {
                 extension.cluster_ports.retain(|(id, _)| id != member);
                 extension.cluster_ports.extend(address.clone().map(|address| (*member, address)));

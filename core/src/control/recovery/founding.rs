@@ -142,6 +142,7 @@ pub(crate) fn found(
         sharding: after_recovery(before.sharding),
         settings: before.settings.clone(),
         lead_zones: before.lead_zones.clone(),
+        libraries: before.libraries.clone(),
         ..Extension::default()
     };
     let starts = kept[usize::from(SLOT_STARTS)].as_deref().and_then(|bytes| Starts::decode(bytes).ok());

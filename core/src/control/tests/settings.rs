@@ -1,9 +1,9 @@
-//! Keyspaces and users are made and change while nodes ask for different things, and stay what was decided.
+//! Keyspaces, users and libraries are made and change while nodes ask for different things, and stay what was decided.
 
 use super::world::{Stop, World};
 use crate::base::KeyspaceId;
-use crate::control::{KeyspaceRequest, UsersRequest};
-use crate::ring::{Durability, Keyspace, Mode};
+use crate::control::{KeyspaceRequest, Setting, UsersRequest};
+use crate::ring::{Durability, Keyspace, Libraries, Mode, fence, fixture};
 
 /// The settings that all nodes show for a keyspace.
 fn shown(world: &World, id: u8) -> Option<Keyspace> {
@@ -90,6 +90,33 @@ fn of_two_changes_of_the_same_users_only_one_is_decided() {
         world.start(1);
         world.run(2_000);
         assert!((0..3).all(|node| users(&world, node) == decided));
+        world.expect_settled();
+    }
+}
+
+#[test]
+fn of_two_changes_of_the_same_libraries_one_is_decided_as_a_fence() {
+    for seed in 0..10 {
+        let mut world = World::formed(seed, 3);
+        let before = world.view(0).unwrap().topology.epoch;
+        let proposed = [1, 2].map(|id| fixture::loaded(&Libraries::default(), &alloc::format!("{id}"), id));
+        for _ in 0..12 {
+            world.set(1, Setting::Libraries(proposed[0].clone()));
+            world.set(2, Setting::Libraries(proposed[1].clone()));
+            world.run(250);
+        }
+        world.stop(1, Stop::Kill);
+        world.start(1);
+        world.run(2_000);
+        let decided = world.view(0).unwrap().extension.libraries.clone();
+        assert!(proposed.contains(&decided));
+        for view in (0..3).map(|node| world.view(node).unwrap()) {
+            let epochs = [view.topology.epoch, view.extension.libraries_epoch, fence::epoch(&view.topology)];
+            assert_eq!(
+                (&view.extension.libraries, epochs.map(|epoch| epoch.0)),
+                (&decided, [before.0 + 1; 3])
+            );
+        }
         world.expect_settled();
     }
 }

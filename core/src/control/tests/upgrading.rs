@@ -4,8 +4,8 @@ use super::leaving::{REMOVE, leave};
 use super::world::{Rates, Stop, World};
 use crate::base::{Micros, Reader};
 use crate::control::durable_state::SLOT_TOPOLOGY;
-use crate::control::{Control, Leave, Notice};
-use crate::ring::Topology;
+use crate::control::{Control, Leave, Notice, Setting};
+use crate::ring::{Libraries, Topology, fixture};
 use alloc::vec::Vec;
 use core::ops::Range;
 
@@ -207,4 +207,16 @@ fn a_recovered_cluster_takes_the_protocol_from_a_kept_member_if_its_founder_miss
     // The third member stays down, so the gate would not open.
     world.start(1);
     expect_protocol(&mut world, 0..2, 7);
+}
+
+#[test]
+fn libraries_wait_for_the_gate() {
+    let (mut world, libraries) = (released(1, 3), fixture::loaded(&Libraries::default(), "code", 1));
+    for (nodes, protocol) in [(0..2, 6), (2..3, 7)] {
+        upgrade(&mut world, nodes);
+        expect_protocol(&mut world, 0..3, protocol);
+        world.set(0, Setting::Libraries(libraries.clone()));
+        world.run(2_000);
+        assert_eq!(world.view(2).unwrap().extension.libraries == libraries, protocol == 7);
+    }
 }

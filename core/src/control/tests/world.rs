@@ -345,6 +345,11 @@ impl World {
         self.feed(asked, Input::Sharding(epoch, request));
     }
 
+    pub fn set(&mut self, asked: usize, setting: crate::control::Setting) {
+        let epoch = self.view(asked).unwrap().topology.epoch;
+        self.feed(asked, Input::Set(epoch, setting));
+    }
+
     pub fn set_users(&mut self, asked: usize, request: crate::control::UsersRequest) {
         self.feed(asked, Input::SetUsers(request));
     }

@@ -23,8 +23,8 @@ pub(super) fn decode(r: &mut Reader<'_>) -> Result<(Topology, Extension), Decode
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::{Epoch, MemberId, PartitionId};
-    use crate::ring::{Placement, PutBack, WaitingMove, fixture};
+    use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId};
+    use crate::ring::{Libraries, Placement, PutBack, Sharding, Stage, WaitingMove, fixture};
     use alloc::vec;
 
     #[test]
@@ -95,6 +95,24 @@ mod tests {
         topology.encode_extended(&extension, &mut bytes);
         assert!(bytes.ends_with(&[0, 0, 0, 1, 2, 0, 3, b'h', b':', b'1']));
         assert_eq!(Topology::decode_extended(&mut Reader::new(&bytes)), Ok((topology, extension)));
+    }
+
+    #[test]
+    fn libraries_stand_before_a_sharding() {
+        let topology = (*fixture::view(3, 3).topology).clone();
+        let (libraries, libraries_epoch) = (fixture::loaded(&Libraries::default(), "c", 1), Epoch(9));
+        let mut tail = vec![0, 0, 0, 255, 9]; // No cluster port, nothing spread, the mark, the epoch.
+        libraries.encode(&mut Writer(&mut tail));
+        let mut extension = Extension { protocol: 7, libraries, libraries_epoch, ..Extension::default() };
+        let rehearsal = Sharding { keyspace: KeyspaceId(3), stage: Stage::Rehearsing };
+        for (sharding, end) in [(None, &[][..]), (Some(rehearsal), &[3, 0])] {
+            let mut bytes = Vec::new();
+            extension.sharding = sharding;
+            topology.encode_extended(&extension, &mut bytes);
+            assert!(bytes.ends_with(&[&tail, end].concat()));
+            let decoded = Topology::decode_extended(&mut Reader::new(&bytes));
+            assert_eq!(decoded, Ok((topology.clone(), extension.clone())));
+        }
     }
 
     #[test]

@@ -109,6 +109,7 @@ fn script_on(key: Bytes, word: &[u8]) -> Op {
         text,
         words: vec![Bytes::copy_from_slice(word)],
         only_reads: word.len() == 1,
+        is_function: false,
     };
     Op::Run(Transaction::of([Command::Script(script.into())]).into())
 }

@@ -1,15 +1,15 @@
 //! Serves the [`AdminCall`]s of Redis clients: slow password checks, counts of subscribers, lists of clients, waits for the change
-//! feed, and changes of the cluster's users and keyspace events.
+//! feed, and changes of the cluster's users, keyspace events and libraries.
 //!
-//! A change is a compare-and-set of the users in the topology. If another node's change is decided first, this one is
+//! A change of users is a compare-and-set in the topology. If another node's change is decided first, this one is
 //! applied to the result and tried again. The users remember the ids of recent changes, so none is applied twice.
 
 use super::spread::{WAIT_MAX, confirm};
-use super::{named_clients, subscribers};
+use super::{libraries, named_clients, subscribers};
 use crate::admin::http::response::{bad, problem};
 use crate::admin::state::Admin;
 use crate::command::rights::no_member;
-use crate::command::{AdminCall, AdminCallDone, CommandError};
+use crate::command::{AdminCall, AdminCallDone, CommandError, LibraryCommand};
 use crate::reactor::{Caller, Mail, ShardMail};
 use crate::shared::access::{Actor, Change, User, Users, random};
 use crate::shared::feed::Demand;
@@ -56,6 +56,15 @@ pub async fn serve(admin: Admin, mut calls: UnboundedReceiver<(Caller, AdminCall
                 AdminCall::AwaitFeed(command) => {
                     await_feed(&admin).await;
                     AdminCallDone::Awaited(command)
+                }
+                AdminCall::ChangeLibraries(actor, request) => {
+                    let done = match &request.command {
+                        LibraryCommand::Load { source, .. } => AdminCallDone::Loaded(source.name.clone()),
+                        _ => AdminCallDone::Set,
+                    };
+                    libraries::change(&admin, &actor, request)
+                        .await
+                        .map_or_else(AdminCallDone::Failed, |()| done)
                 }
                 AdminCall::ChangeUsers(actor, change) => {
                     match (change_users(&admin, &actor, &change).await, change) {

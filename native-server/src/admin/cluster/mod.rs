@@ -16,6 +16,7 @@ pub mod preflight;
 pub mod clock;
 pub mod compaction;
 
+pub mod libraries;
 pub mod named_clients;
 pub mod subscribers;
 

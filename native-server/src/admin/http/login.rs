@@ -37,6 +37,8 @@ enum Need {
     Names,
     /// The same with the sizes of their values.
     Sizes,
+    /// A command without keys.
+    Command(&'static str),
     /// A command on one key.
     Key(&'static str, KeyUse, Vec<u8>),
     /// Commands on all keys.
@@ -74,6 +76,8 @@ impl Need {
             "bulk" => Need::AllKeys(&["set"], KeyUse::WRITE),
             "scan" => Need::AllKeys(&["scan", "get"], KeyUse::READ),
             "missing" | "lookup" => Need::AllKeys(&["get"], KeyUse::READ),
+            "functions" if method == Method::POST => Need::Command("function|load"),
+            "functions" => Need::Command("function|list"),
             "backup" => Need::Backup,
             _ => Need::Admin,
         }
@@ -84,6 +88,7 @@ impl Need {
         let (commands, has_keys): (&[&str], bool) = match self {
             Need::Console => return Ok(()),
             Need::Figures => (&["info"], true),
+            Need::Command(command) => (std::slice::from_ref(command), true),
             Need::Names => (&["scan"], true),
             Need::Sizes => (&["scan", "get"], true),
             Need::Inside => (&["info", "kv.explain"], user.may_use_all(KeyUse::READ)),
@@ -177,7 +182,7 @@ pub async fn permit(
         Ok(()) if login.is_provisional && !matches!(need, Need::Figures | Need::Inside) => {
             (StatusCode::SERVICE_UNAVAILABLE, no_member())
         }
-        Ok(()) if need == Need::Admin && request.method() == Method::POST => {
+        Ok(()) if matches!(need, Need::Admin | Need::Command(_)) && request.method() == Method::POST => {
             let asked = format!("requested POST {}", request.uri().to_string().escape_default());
             request.extensions_mut().insert(actor.clone());
             let response = next.run(request).await;

@@ -15,6 +15,7 @@ pub fn lines_of(verb: Verb) -> &'static [&'static str] {
         Verb::Memory => MEMORY,
         Verb::PubSub => PUBSUB,
         Verb::Script => SCRIPT,
+        Verb::Function => FUNCTION,
         Verb::SlowLog => SLOWLOG,
         Verb::Latency => &["LATEST", "    Return an empty list. /metrics of the admin port has latencies."],
         Verb::Module => &["LIST", "    Return an empty list."],
@@ -85,6 +86,19 @@ const CLUSTER: &[&str] = &[
     "    Return the slots, grouped by the live nodes that own them.",
     "SLOTS",
     "    Return ranges of slots with the live nodes that own them.",
+];
+
+const FUNCTION: &[&str] = &[
+    "DELETE <library-name>",
+    "    Delete a library on all nodes.",
+    "FLUSH [ASYNC|SYNC]",
+    "    Delete all libraries on all nodes.",
+    "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
+    "    Return the libraries and their functions.",
+    "LOAD [REPLACE] <code>",
+    "    Create or replace a library on all nodes.",
+    "STATS",
+    "    Count the libraries and their functions.",
 ];
 
 const SCRIPT: &[&str] = &[

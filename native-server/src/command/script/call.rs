@@ -14,13 +14,14 @@ use crate::command::table::{Spec, Verb, find};
 use crate::command::time;
 use crate::host::resp::{Args, OwnedArgs, Protocol, Replies};
 use crate::shared::access::User;
+use crate::shared::libraries::CurrentLibraries;
 use crate::shared::pubsub::{Channels, Publication};
 use bytes::{Bytes, BytesMut};
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::command::check_wait_arguments;
 use kvorum_core::command::{begin_answer, script_call};
 use kvorum_core::data::{Refusal, call_from_script};
-use kvorum_core::ring::SameSlot;
+use kvorum_core::ring::{Function, SameSlot};
 use kvorum_core::value::{self, Call, Draft, Interpreter, Item, Response, Stop};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -33,6 +34,8 @@ const PUBLISHED_BYTES_MAX: usize = 32 << 20;
 
 /// What a script hears, and its client, that asks for a key that it may not use.
 const UNDECLARED: &str = "ERR Script attempted to access a non local key: a script can use only keys of the slot of those that it declares";
+/// In the words of Redis.
+pub const NO_FUNCTION: &str = "Function not found";
 const NOT_ALLOWED: &str = "This Redis command is not allowed from script";
 
 const IS_READ_ONLY: u8 = 1;
@@ -46,12 +49,26 @@ const IS_LOADED: u8 = 32;
 /// Only behind the gate of protocol 7.
 const CATCHES_OTHER_KEYS: u8 = 64;
 
+/// What a call runs.
+#[derive(Debug)]
+pub enum Callee {
+    /// This script.
+    Script(Arc<Script>),
+    /// The function of that name.
+    Function {
+        /// As the client has written it.
+        name: Bytes,
+        /// It has `no-writes` at the client's node.
+        only_reads: bool,
+    },
+}
+
 /// What a call of a script says beside its keys. On the wire: add, never change.
 #[derive(Debug)]
 pub struct Invocation<'a> {
-    /// Which script.
-    pub script: &'a Script,
-    /// It was declared read-only.
+    /// Which script or function.
+    pub callee: Callee,
+    /// The command or the first line of the script declares it read-only.
     pub is_read_only: bool,
     /// It may catch the error for a key of another slot, and go on. Otherwise it fails, and writes nothing.
     pub catches_other_keys: bool,
@@ -72,12 +89,20 @@ impl Invocation<'_> {
             | flag(self.user.is_some(), IS_RESTRICTED);
         let head = [&[flags], self.user.unwrap_or_default().as_bytes()].concat();
         let words = [head.into()].into_iter().chain(arguments.iter().map(Bytes::copy_from_slice));
-        value::Script { only_reads: self.is_read_only, ..call_of(self.script, keys, words.collect()) }
+        match self.callee {
+            Callee::Script(script) => {
+                value::Script { only_reads: self.is_read_only, ..call_of(&script, keys, words.collect()) }
+            }
+            Callee::Function { name, only_reads } => {
+                let (only_reads, words) = (only_reads || self.is_read_only, words.collect());
+                value::Script { keys, name, text: Bytes::new(), words, only_reads, is_function: true }
+            }
+        }
     }
 }
 
 fn call_of(script: &Script, keys: Vec<Bytes>, words: Vec<Bytes>) -> value::Script {
-    value::Script { keys, name: script.name.clone(), text: script.text.clone(), words, only_reads: false }
+    value::Script { keys, name: script.name.clone(), text: script.text.clone(), words, ..Default::default() }
 }
 
 /// `SCRIPT LOAD` as a call: it compiles the script, and answers with its name. The node that runs it keeps
@@ -93,6 +118,8 @@ pub struct Lua<'a> {
     pub users: &'a dyn Fn(&[u8]) -> Option<Arc<User>>,
     /// For the numbers of subscribers.
     pub channels: &'a Channels,
+    /// Has the functions.
+    pub libraries: &'a CurrentLibraries,
     /// Describes this node to a script in that database.
     pub server: &'a dyn Fn(KeyspaceId) -> ServerInfo,
     /// About when the time of its drafts was read.
@@ -129,10 +156,18 @@ impl Lua<'_> {
             });
             return loaded.map_or_else(|why| refused(&why), |_| Ok((Value::Bulk(call.name.to_vec()), true)));
         }
+        let libraries = call.is_function.then(|| self.libraries.get());
+        let function = match libraries.as_ref().map(|all| all.function(&call.name)) {
+            Some(None) => return refused(&format!("ERR {NO_FUNCTION}")),
+            Some(Some((_, function))) if let Some(why) = objection(function, call, flags) => {
+                return refused(why);
+            }
+            found => found.flatten(),
+        };
         let mut commands = Commands {
             call,
             draft,
-            is_read_only: flags & IS_READ_ONLY != 0,
+            is_read_only: flags & IS_READ_ONLY != 0 || function.is_some_and(|(_, it)| it.only_reads()),
             user,
             has_used_other_key: false,
             slot: SameSlot::default(),
@@ -142,10 +177,14 @@ impl Lua<'_> {
             published_bytes: 0,
             words: BytesMut::new(),
         };
-        let answer = lua::run(&script, (&call.keys, arguments), limits, &mut |words, intent| match intent {
+        let carry_out = &mut |words: &[Word<'_>], intent| match intent {
             Intent::Run => commands.answer(words),
             Intent::CheckRights => commands.check_rights(words),
-        });
+        };
+        let answer = match function {
+            Some(function) => lua::functions::call(function, (&call.keys, arguments), limits, carry_out),
+            None => lua::run(&script, (&call.keys, arguments), limits, carry_out),
+        };
         let answer = commands.stop.map_or(answer, Err)?;
         if commands.has_used_other_key && flags & CATCHES_OTHER_KEYS == 0 {
             return refused(UNDECLARED);
@@ -153,6 +192,22 @@ impl Lua<'_> {
         // A script that has not got over such a key is half done.
         let is_kept = !(commands.has_used_other_key && matches!(answer, Value::Error(_)));
         Ok((answer, is_kept))
+    }
+}
+
+/// Returns the error for a call that the flags of its function forbid.
+fn objection(function: &Function, call: &value::Script, flags: u8) -> Option<&'static str> {
+    // Functions exist only behind the gate, where this flag marks the clients of the cluster port.
+    if function.refuses_cluster() && flags & CATCHES_OTHER_KEYS != 0 {
+        Some("ERR Can not run script on cluster, 'no-cluster' flag is set.")
+    } else if function.only_reads() || !call.only_reads {
+        None
+    } else if flags & IS_READ_ONLY != 0 {
+        Some("ERR Can not execute a script with write flag using *_ro command.")
+    } else {
+        Some(
+            "TRYAGAIN not done, try again: the call was sent as a read, and the function has lost its no-writes flag since",
+        )
     }
 }
 

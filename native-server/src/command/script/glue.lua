@@ -1,6 +1,6 @@
--- Prepares a Lua state for scripts: what they may use, and nothing that outlives them. The argument has the functions of
--- `library.rs`.
-local rust = ...
+-- Prepares a Lua state for scripts: what they may use, and nothing that outlives them. The arguments are the functions of
+-- `library.rs`, the chunk of `functions.lua`, and the names of the flags of functions.
+local rust, set_up_functions, flag_names = ...
 local within_limits = rust.within_limits
 local DEPTH, INT_MAX = 1000, 2 ^ 31 - 1
 local compile, set_env, set, try, concat = loadstring, setfenv, rawset, pcall, table.concat
@@ -232,6 +232,8 @@ end
 for _, name in ipairs({ 'string', 'table', 'math', 'redis', 'cjson', 'cmsgpack', 'bit', 'struct' }) do
   _G[name] = protect(_G[name])
 end
+-- The name of Valkey.
+server = redis
 -- The table behind a library is read and listed, and never handed out.
 local raw_get, raw_next, raw_pairs = rawget, next, pairs
 function rawget(target, name) return raw_get(protected[target] or target, name) end
@@ -284,8 +286,11 @@ local function add(number, text)
   local chunk, problem = loadstring(text, '@user_script')
   compiled[number] = chunk or error('Error compiling script: ' .. problem, 0)
 end
+local function begin(keys, arguments) globals.KEYS, globals.ARGV, settings = keys, arguments, DEFAULTS end
 local function run(number, keys, arguments)
-  globals.KEYS, globals.ARGV, settings = keys, arguments, DEFAULTS
+  begin(keys, arguments)
   return (compiled[number]())
 end
-return add, run
+return add, run, set_up_functions({
+  compile = compile, set_env = set_env, try = try, protect = protect, globals = globals, begin = begin, flag_names = flag_names,
+})

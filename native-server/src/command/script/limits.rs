@@ -77,12 +77,13 @@ impl Meter for CpuMeter {
     }
 }
 
-/// Runs `work` under a time limit. Also returns whether that was reached.
+/// Runs `work` under a time limit, which replaces any other for so long. Also returns whether that was reached.
 pub fn limited<T>(time_max: Duration, work: impl FnOnce() -> T) -> (T, bool) {
     let now = Instant::now();
-    DEADLINE.set(Some(Deadline { cpu_time: cpu_time_at(now) + time_max, earliest: now + time_max }));
+    let outer =
+        DEADLINE.replace(Some(Deadline { cpu_time: cpu_time_at(now) + time_max, earliest: now + time_max }));
     let ended = (work(), is_late());
-    DEADLINE.set(None);
+    DEADLINE.set(outer);
     ended
 }
 

@@ -1,5 +1,7 @@
 //! Runs scripts on the client's node where no journal can: those without a key, those that only read a key of an available keyspace, and
 //! the compilation of `SCRIPT LOAD`. One that takes more than a moment is begun again on a worker thread.
+//!
+//! A function gets here only in an available keyspace. It runs after a journal has confirmed that this node's libraries are current.
 
 use super::Lua;
 use super::limits::CpuMeter;
@@ -7,6 +9,7 @@ use crate::command::local::ServerInfo;
 use crate::command::node::NodeFacts;
 use crate::command::session::Session;
 use crate::shared::access::User;
+use crate::shared::libraries::CurrentLibraries;
 use crate::shared::pubsub::Channels;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, Micros};
@@ -23,6 +26,9 @@ pub struct LocalRun {
     /// The user whose rights the script needs, unless that has all.
     user: Option<Arc<User>>,
     channels: Arc<Channels>,
+    libraries: Arc<CurrentLibraries>,
+    /// The read that has to succeed before a function runs, until it has.
+    probe: Option<(KeyspaceId, Op)>,
     keyspace: KeyspaceId,
     server: ServerInfo,
     step_bytes_max: u64,
@@ -42,6 +48,8 @@ impl LocalRun {
             key,
             user: session.login().map(|login| login.user.clone()),
             channels: settings.channels.clone(),
+            libraries: settings.libraries.clone(),
+            probe: None,
             keyspace,
             server: ServerInfo::new(settings, node.view().map(|view| &**view), keyspace),
             step_bytes_max: settings.step_bytes_max,
@@ -49,6 +57,11 @@ impl LocalRun {
             clock: (now_ms, Instant::now()),
             is_long: false,
         }
+    }
+
+    /// The same for a function, with the core's [probe](kvorum_core::command::library_fence::probe).
+    pub fn after(self, probe: Option<(KeyspaceId, Op)>) -> LocalRun {
+        LocalRun { probe, ..self }
     }
 
     fn run(&self, transaction: &Transaction, time_max: Micros, meter: &mut dyn Meter) -> Reply {
@@ -60,6 +73,7 @@ impl LocalRun {
         let lua = &mut Lua {
             users: &|_| self.user.clone(),
             channels: &self.channels,
+            libraries: &self.libraries,
             server: &|_| self.server,
             began: Instant::now(),
         };
@@ -80,6 +94,9 @@ impl LocalRun {
 
 impl LocalScript for LocalRun {
     fn pull(&mut self, transaction: &Transaction) -> Next {
+        if let Some((_, probe)) = &self.probe {
+            return Next::Ask(probe.clone());
+        }
         if let (Some(key), None) = (&self.key, &self.copy) {
             return Next::Ask(Op::Get { key: key.clone(), r: None });
         }
@@ -97,12 +114,20 @@ impl LocalScript for LocalRun {
             }
         }
     }
+
+    fn keyspace(&self) -> Option<KeyspaceId> {
+        self.probe.as_ref().map(|(keyspace, _)| *keyspace)
+    }
+
     fn job(&self, transaction: &Transaction) -> Option<LocalJob> {
         let (local, transaction) = self.is_long.then(|| (self.clone(), transaction.clone()))?;
         Some(Box::new(move |time_max| local.run(&transaction, time_max, &mut CpuMeter::start())))
     }
     fn on_reply(&mut self, reply: Reply, moment: Moment) -> Option<Reply> {
         (self.copy, self.is_long) = (None, false);
+        if self.probe.take_if(|_| matches!(reply, Reply::Ran(_))).is_some() {
+            return None;
+        }
         let Reply::Read(read) = reply else { return Some(reply) };
         (self.copy, self.clock) = (Some(read.held(moment.now_ms)), (moment.now_ms, Instant::now()));
         None

@@ -1,7 +1,9 @@
 //! Runs scripts in Lua 5.1, as Redis does.
 //!
 //! Each thread has a state of its own, in which scripts run one after the other. `glue.lua` decides what they may use, and
-//! keeps them from changing what the next one finds.
+//! keeps them from changing what the next one finds. `functions` runs the functions of libraries in the same state.
+
+pub mod functions;
 
 use super::Script;
 use super::commands::Commands;
@@ -11,6 +13,7 @@ use super::limits::{MEMORY_MAX, count_work, in_time, limited};
 use super::stack::{self, Error, Frame, State, Value as LuaValue, has_run_out};
 use super::value::Value;
 use bytes::Bytes;
+use kvorum_core::ring::Function;
 use kvorum_core::value::{Response, Stop};
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -24,11 +27,14 @@ const COMPILED_BYTES_MAX: usize = MEMORY_MAX / 16;
 /// The functions that `glue.lua` returns.
 const COMPILE: usize = 0;
 const RUN: usize = 1;
+const LOAD_LIBRARY: usize = 2;
+const CALL_FUNCTION: usize = 3;
 
-/// A state, and the scripts that it has compiled.
+/// A state, and the scripts and libraries that it has compiled.
 struct Machine {
     state: State,
     compiled: Compiled,
+    libraries: functions::Loaded,
 }
 
 #[derive(Default)]
@@ -55,7 +61,7 @@ pub struct Limits {
 /// Whether a text is a script, else what is wrong with it. No time limit reaches into the compiler.
 pub fn check(script: &Script) -> Result<(), String> {
     let limits = Limits { time: Duration::from_secs(3_600), memory_bytes: MEMORY_MAX };
-    let compile = |frame: &Frame, compiled: &mut Compiled| {
+    let compile = |frame: &Frame, compiled: &mut Compiled, _: &mut functions::Loaded| {
         compiled.number_of(frame, script).map(|_| Some(Value::Nothing))
     };
     match with_machine(limits, &mut |_, _| Response::Null, compile) {
@@ -72,7 +78,7 @@ pub fn run(
     limits: Limits,
     call: &mut Commands<'_>,
 ) -> Result<Value, Stop> {
-    with_machine(limits, call, |frame, compiled| {
+    with_machine(limits, call, |frame, compiled, _| {
         let number = compiled.number_of(frame, script)?;
         library::reset_protocol();
         frame.push_argument(RUN)?;
@@ -97,11 +103,11 @@ fn push_list(frame: &Frame, texts: &[Bytes]) -> stack::Result {
 fn with_machine(
     limits: Limits,
     call: &mut Commands<'_>,
-    work: impl FnOnce(&Frame, &mut Compiled) -> stack::Result<Option<Value>>,
+    work: impl FnOnce(&Frame, &mut Compiled, &mut functions::Loaded) -> stack::Result<Option<Value>>,
 ) -> Result<Value, Stop> {
     MACHINE.with_borrow_mut(|place| {
-        let Machine { state, compiled } = place.get_or_insert_with(Machine::new);
-        let work = |frame: &Frame| match work(frame, compiled) {
+        let Machine { state, compiled, libraries } = place.get_or_insert_with(Machine::new);
+        let work = |frame: &Frame| match work(frame, compiled, libraries) {
             Ok(answer) => answer,
             Err(Error::Message(text)) => Some(problem_of(LuaValue::String(text.as_bytes()))),
             Err(Error::Pushed) => Some(frame.pop(problem_of)),
@@ -124,11 +130,13 @@ impl Machine {
         let set_up = |frame: &Frame| {
             frame.push_chunk(include_str!("glue.lua"), c"=glue")?;
             library::push_all(frame)?;
-            frame.call(1, 2)
+            frame.push_chunk(include_str!("functions.lua"), c"=functions")?;
+            push_list(frame, &Function::FLAG_NAMES.map(Bytes::from))?;
+            frame.call(3, 4)
         };
         let state =
             State::new(|_| in_time(), LOOK_EVERY, set_up).expect("glue.lua runs, and has no limit yet");
-        Machine { state, compiled: Compiled::default() }
+        Machine { state, compiled: Compiled::default(), libraries: functions::Loaded::default() }
     }
 }
 

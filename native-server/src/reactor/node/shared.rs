@@ -221,6 +221,7 @@ impl Shared {
         if let Err(why) = self.adopt_users(&view.topology) {
             return self.fail(why);
         }
+        self.settings.libraries.adopt(&view.extension.libraries);
         self.settings.members.follow(&view);
         let before = self.view.write().unwrap_or_else(PoisonError::into_inner).replace(view.clone());
         if let Some(before) = before {

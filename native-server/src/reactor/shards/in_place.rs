@@ -33,6 +33,7 @@ impl InPlace {
         let interpreter = &mut Lua {
             users: &|name| settings.access.user(name),
             channels: &settings.channels,
+            libraries: &settings.libraries,
             server: &|keyspace| ServerInfo::new(settings, node.view().as_deref(), keyspace),
             began: Instant::now(),
         };

@@ -68,6 +68,7 @@ fn make_step(node: &Shared, index: usize, job: StepJob, mut tables: &ShardTables
     let interpreter = &mut Lua {
         users: &|name| node.settings.access.user(name),
         channels: &node.settings.channels,
+        libraries: &node.settings.libraries,
         server: &|keyspace| ServerInfo::new(&node.settings, node.view().as_deref(), keyspace),
         began: Instant::now(),
     };

@@ -16,7 +16,8 @@ const KEPT_BYTES_MAX: usize = 8 << 20;
 /// with it.
 pub fn texts_of(transactions: &[Transaction], all: bool) -> Vec<(Bytes, Bytes)> {
     let mut texts = BTreeMap::new();
-    for script in transactions.iter().flat_map(Transaction::scripts).filter(|script| !script.only_reads) {
+    for script in transactions.iter().flat_map(Transaction::scripts).filter(|script| script.travels_by_name())
+    {
         if (all || script.text.len() <= SHORT_BYTES) && !texts.contains_key(&script.name) {
             texts.insert(script.name.clone(), script.text.clone());
         }
@@ -35,14 +36,14 @@ impl Scripts {
     /// Gives each script of a request its text. `false` if one is not known.
     pub fn resolve(&mut self, request: &mut Request) -> bool {
         let lacks_text =
-            |script: &Script| script.text.is_empty() && !script.name.is_empty() && !script.only_reads;
+            |script: &Script| script.text.is_empty() && !script.name.is_empty() && script.travels_by_name();
         if !request.transactions.iter().flat_map(Transaction::scripts).any(lacks_text) {
             return true;
         }
         let sent: BTreeMap<Bytes, Bytes> = core::mem::take(&mut request.scripts).into_iter().collect();
         for command in Arc::make_mut(&mut request.transactions).iter_mut().flat_map(|it| &mut it.commands) {
             if let Command::Script(script) = command
-                && !script.only_reads
+                && script.travels_by_name()
             {
                 let Some(text) = sent.get(&script.name).or_else(|| self.kept.get(&script.name)) else {
                     return false;

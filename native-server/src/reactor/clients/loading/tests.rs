@@ -54,6 +54,7 @@ impl Node {
             shard_count: 1,
             tuning: Tuning::new(tunables, 500).into(),
             slow_log: Arc::default(),
+            libraries: Arc::default(),
             monitors: crate::command::Monitors::new(0).into(),
             memory_bytes: 0,
             step_bytes_max: 0,
