@@ -5,7 +5,9 @@ mod part_file;
 
 use super::client::{Answer, Client, patiently};
 use super::exit::{DONE, MISTAKE, NOT_DONE, PARTLY, complain};
+use super::libraries;
 use super::options::KeysOptions;
+use super::redis::write_command;
 use crate::api::backup::PacedFile;
 use crate::api::collection::{Page, Part, described};
 use crate::api::entry::{Entry, read_entries};
@@ -45,8 +47,8 @@ value and expires_at_ms, and cannot hold such bytes. `kvorum import FILE --expor
 A hash, list, set, sorted set or stream has \"type\" and \"elements\" in place of \"value\", and takes several objects if it
 is large. So has a string of over 16 MiB. A .csv file cannot hold one: the export fails.
 
-A .resp file has the commands that make all keys in a Redis: `redis-cli --pipe < FILE.resp`. That needs Redis 7.0, and 7.4 if
-fields of hashes expire.
+A .resp file has the commands that make all keys and function libraries in a Redis: `redis-cli --pipe < FILE.resp`. That needs
+Redis 7.0, and 7.4 if fields of hashes expire.
 
 If a key has concurrent values, only the newest is written.
 
@@ -293,7 +295,7 @@ pub fn run(options: &ExportOptions) -> u8 {
             table.formula_count
         ));
     }
-    let written = count.and_then(|()| target.finish());
+    let written = count.and_then(|()| write_libraries(options, &mut target)).and_then(|()| target.finish());
     match written.and_then(|()| part.publish().map_err(|error| error.to_string())) {
         Ok(()) => {
             // The file is whole, and some file systems cannot sync a folder.
@@ -321,6 +323,23 @@ pub fn run(options: &ExportOptions) -> u8 {
             PARTLY
         }
     }
+}
+
+/// Only a file for a Redis has a place for them. A user that may read keys need not be allowed to list them.
+fn write_libraries(options: &ExportOptions, target: &mut Target) -> Result<(), String> {
+    let Target::Commands(out) = target else { return Ok(()) };
+    let codes = libraries::list(&options.at.admin).unwrap_or_else(|why| {
+        complain(format!("warning: function libraries are left out, if there are any: {why}"));
+        libraries::Codes::new()
+    });
+    for code in codes.values() {
+        write_command(out, [&b"FUNCTION"[..], b"LOAD", b"REPLACE", code])
+            .map_err(|error| error.to_string())?;
+    }
+    if !codes.is_empty() {
+        complain(format!("{} written", libraries::counted(codes.len())));
+    }
+    Ok(())
 }
 
 /// Keys can be listed while a loss is not accepted, so the export succeeds with what is left.

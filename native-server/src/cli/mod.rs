@@ -19,6 +19,7 @@ mod status;
 mod follow;
 mod lanes;
 
+mod libraries;
 mod loading;
 mod shard;
 

@@ -2,7 +2,7 @@
 //! commands that read.
 //!
 //! A `connection` talks to one `server` of the `source`, whose `masters` a cluster or a Sentinel names. `copy` reads keys, and `elements`
-//! the pages of a collection. `verify` compares. For `follow`, `tracking` gathers the keys that change in a `backlog`.
+//! the pages of a collection, and `functions` the libraries. `verify` compares. For `follow`, `tracking` gathers the keys that change in a `backlog`.
 //!
 //! For the `files` of a Redis it prints a `recipe`, and `unloaded` notices a source that has not loaded its files.
 
@@ -23,6 +23,7 @@ mod unloaded;
 mod copy;
 mod elements;
 mod field_expiry;
+mod functions;
 mod groups;
 mod progress;
 mod questions;
@@ -176,11 +177,12 @@ fn import(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result
     Ok(match ended {
         Ok(()) => {
             let (copied, seconds) = (read.saturating_sub(left_out), began.elapsed().as_secs_f64());
-            let status = if left_out == 0 { DONE } else { PARTLY };
-            (
-                status,
-                format!("{} copied to keyspace {} in {seconds:.1} s{details}", keys(copied), at.keyspace),
-            )
+            let said =
+                format!("{} copied to keyspace {} in {seconds:.1} s{details}", keys(copied), at.keyspace);
+            match functions::copy(&source, &at.admin) {
+                Ok(()) => (if left_out == 0 { DONE } else { PARTLY }, said),
+                Err(why) => (PARTLY, format!("{said}\n{why}")),
+            }
         }
         Err(why) => (
             PARTLY,
@@ -206,7 +208,7 @@ fn compare(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
         false => comparison.run::<String>(&mut source, || Ok(Vec::new())),
     };
     let (count, findings) = (comparison.progress.finish(), comparison.findings);
-    Ok(match (ended, findings.count()) {
+    let (status, said) = match (ended, findings.count()) {
         (Ok(()), 0) if options.subset => (
             DONE,
             format!(
@@ -222,5 +224,10 @@ fn compare(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
         }
         (Ok(()), different) => (NOT_DONE, format!("the sides differ in {}:{findings}", keys(different))),
         (Err(why), _) => (NOT_DONE, format!("the comparison is INCOMPLETE: {why}{findings}")),
+    };
+    Ok(match functions::compare(&source, &at.admin) {
+        Ok(()) => (status, said),
+        Err(why) if status == DONE => (NOT_DONE, format!("the keys are equal, but {why}")),
+        Err(why) => (status, format!("{said}\n{why}")),
     })
 }

@@ -4,6 +4,7 @@
 use super::client::{Answer, Client, patiently};
 use super::exit::{NOT_DONE, PARTLY, tell};
 use super::follow::Witnesses;
+use super::libraries::{self, Codes};
 use super::loading::{Loader, Target, has_keys};
 use super::options::{AdminOptions, KeysOptions};
 use crate::api::backup::{Backup, Contents, local_folder};
@@ -44,7 +45,7 @@ pub struct RestoreOptions {
     /// Write to the running cluster at --admin
     #[arg(long)]
     into_cluster: bool,
-    /// Also if that cluster has keys. Those of the backup replace them, and others stay
+    /// Also if that cluster has keys. Those of the backup and its function libraries replace them, and others stay
     #[arg(long, conflicts_with = "data")]
     overwrite: bool,
     #[command(flatten)]
@@ -75,7 +76,9 @@ fn into_cluster(options: &RestoreOptions) -> Result<String, Failure> {
     decide(&creations).map_err(refused)?;
     // The limits come after the keys, because a cache may have been above its size.
     let written = write_keys(&backup, admin).and_then(|()| decide(&limits));
-    let notes = written.and_then(|()| add_users(&backup, admin)).map_err(|why| Failure {
+    // The users come last, because they may take this command's rights away.
+    let notes = written.and_then(|()| Ok(add_libraries(&backup, options)? + &add_users(&backup, admin)?));
+    let notes = notes.map_err(|why| Failure {
         message: format!("{why}\nThe cluster holds only a part of the backup: fix the cause, and run this again with --overwrite"),
         status: PARTLY,
     })?;
@@ -223,6 +226,25 @@ fn write_keys(backup: &Backup, admin: &AdminOptions) -> Result<(), String> {
             }
         }
         if refusals.is_empty() { ended } else { Err(format!("the cluster refuses keys.{refusals}")) }
+    })
+}
+
+/// Loads the function libraries, and names those that the cluster keeps.
+fn add_libraries(backup: &Backup, options: &RestoreOptions) -> Result<String, String> {
+    let all = backup.manifest.extension().libraries;
+    let mut codes: Codes =
+        all.all().iter().map(|it| (it.name.escape_ascii().to_string(), it.code().clone())).collect();
+    let mut kept = Vec::new();
+    if !codes.is_empty() && !options.overwrite {
+        let known = libraries::list(&options.admin)?;
+        let is_other = |name: &String, code: &mut _| known.get(name).is_some_and(|known| known != code);
+        kept.extend(codes.extract_if(.., is_other).map(|(name, _)| name));
+    }
+    libraries::load(&options.admin, codes)
+        .map_err(|why| format!("the cluster refuses function libraries:{why}"))?;
+    Ok(match kept.join(", ") {
+        names if names.is_empty() => names,
+        names => format!("\nThe cluster has other code for these function libraries, and keeps it: {names}."),
     })
 }
 

@@ -10,16 +10,17 @@
 use super::keys::Seal;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use kvorum_core::backup::Entry;
-use kvorum_core::base::{KeyspaceId, Reader, checksum};
+use kvorum_core::base::{KeyspaceId, Reader, Writer, checksum};
 use kvorum_core::data::BackedUp;
-use kvorum_core::ring::{CacheLimits, Extension, Placement, Settings, TOKEN_COUNT_MAX, Topology};
+use kvorum_core::ring::{CacheLimits, Extension, Libraries, Placement, Settings, TOKEN_COUNT_MAX, Topology};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::Arc;
 
 /// The newest one. Format 2 has collections, and format 3 their trees and chunked strings. A backup without any has
-/// format 1, so that older builds can restore it. Only a backup of a keyspace that was single has format 4.
+/// format 1, so that older builds can restore it. Format 4 has function libraries, or a keyspace that was single.
 const FORMAT: u32 = 4;
 /// Far more than the topology of the largest cluster needs.
 pub(super) const MANIFEST_BYTES_MAX: u64 = 64 << 20;
@@ -54,6 +55,9 @@ pub struct Manifest {
     /// The limits of the keyspaces that have any.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     caches: BTreeMap<u8, CacheLimits>,
+    /// The encoded function libraries in base64.
+    #[serde(default, skip_serializing_if = "has_none", with = "in_base64")]
+    libraries: Arc<Libraries>,
     /// How many keys each keyspace has.
     pub(super) key_counts: BTreeMap<u8, u64>,
     /// Whether any of them is a collection.
@@ -80,6 +84,26 @@ fn is_zero(mask: &u16) -> bool {
     *mask == 0
 }
 
+fn has_none(libraries: &Arc<Libraries>) -> bool {
+    libraries.all().is_empty()
+}
+
+mod in_base64 {
+    use super::{Arc, BASE64_STANDARD, Deserialize, Engine, Libraries, Reader, Writer};
+    use serde::de::Error;
+
+    pub fn serialize<S: serde::Serializer>(libraries: &Arc<Libraries>, out: S) -> Result<S::Ok, S::Error> {
+        let mut bytes = Vec::new();
+        libraries.encode(&mut Writer(&mut bytes));
+        out.serialize_str(&BASE64_STANDARD.encode(bytes))
+    }
+
+    pub fn deserialize<'de, D: serde::Deserializer<'de>>(text: D) -> Result<Arc<Libraries>, D::Error> {
+        let bytes = BASE64_STANDARD.decode(String::deserialize(text)?).map_err(D::Error::custom)?;
+        Libraries::decode(&mut Reader::new(&bytes)).map(Arc::new).map_err(D::Error::custom)
+    }
+}
+
 fn checksum_of(backup: &RawValue) -> String {
     format!("{:016x}", checksum(backup.get().as_bytes()))
 }
@@ -100,6 +124,7 @@ impl Manifest {
             tokens: None,
             keyspace_events: 0,
             caches: BTreeMap::new(),
+            libraries: Arc::default(),
             key_counts: topology.keyspaces.iter().map(|keyspace| (keyspace.id.0, 0)).collect(),
             has_collections: false,
             keys: Seal::default(),
@@ -107,7 +132,8 @@ impl Manifest {
         }
     }
     /// Writes down the extension of the collector's header, which has only these fields set.
-    pub fn set_extension(&mut self, Extension { single, spread, settings, .. }: &Extension) {
+    pub fn set_extension(&mut self, Extension { single, spread, settings, libraries, .. }: &Extension) {
+        self.libraries.clone_from(libraries);
         self.spread = spread & !single;
         (self.single, self.standalone, self.keyspace_events) =
             (*single, settings.standalone, settings.keyspace_events);
@@ -123,6 +149,7 @@ impl Manifest {
             single,
             spread,
             settings: Settings { standalone, keyspace_events, limits, placement },
+            libraries: self.libraries.clone(),
             ..Extension::default()
         }
     }
@@ -142,7 +169,7 @@ impl Manifest {
     }
     fn format(&self) -> u32 {
         match self {
-            Manifest { spread: 1.., .. } => 4,
+            _ if self.spread > 0 || !has_none(&self.libraries) => 4,
             Manifest { has_collections: true, .. } => 3,
             _ => 1,
         }
@@ -186,6 +213,9 @@ impl fmt::Display for Manifest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (keyspace, count) in &self.key_counts {
             writeln!(f, "keyspace {keyspace}: {count} {}", if *count == 1 { "key" } else { "keys" })?;
+        }
+        if let count @ 1.. = self.libraries.all().len() {
+            writeln!(f, "{count} function {}", if count == 1 { "library" } else { "libraries" })?;
         }
         let enough = if self.at_risk.is_empty() { " The other members had enough copies." } else { "" };
         for (name, why) in &self.without {

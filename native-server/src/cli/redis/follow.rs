@@ -15,7 +15,7 @@ use super::server::Scan;
 use super::source::Source;
 use super::tracking::{Interruption, Mark, Tracking};
 use super::verify::Comparison;
-use super::{RedisOptions, announce, groups, warn};
+use super::{RedisOptions, announce, functions, groups, warn};
 use crate::api::entry::Entry;
 use crate::cli::client::Client;
 use crate::cli::exit::{DONE, PARTLY, complain};
@@ -80,6 +80,8 @@ pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
         ));
     }
     announce(&source, &follower.target);
+    // They are copied again at the end. This tells of a refusal while the writers still run.
+    functions::copy(&source, &at.admin).unwrap_or_else(warn);
     Ok(follower.follow(source, tracking, has_keys).unwrap_or_else(|why| {
         let advice = "keeps what was copied. If the source has the data that you want, run this again with --overwrite";
         (PARTLY, format!("the import is INCOMPLETE: {why}\nKeyspace {keyspace} {advice}"))
@@ -360,6 +362,9 @@ impl Session<'_> {
         if findings.count() > 0 {
             let count = keys(findings.count());
             return Ok((PARTLY, format!("{count} not copied, or not completely:{findings}\n{refusal}")));
+        }
+        if let Err(why) = functions::copy(self.source, &self.follower.at.admin) {
+            return Ok((PARTLY, format!("{why}\n{refusal}")));
         }
         complain(format!("caught up in {:.1} s; verifying", stopped_at.elapsed().as_secs_f64()));
         let (count, findings) = self.verify()?;
