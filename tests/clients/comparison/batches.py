@@ -1,4 +1,4 @@
-"""The ways to send some commands: plain, in a transaction, in a script. Each gives back one reply for each command."""
+"""The ways to send some commands: plain, in a transaction, in a script or a function. Each gives back one reply for each command."""
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -17,6 +17,12 @@ while place <= #ARGV do
   place = place + count + 1
 end
 return replies"""
+# The same as functions, such as `pcall3`.
+LIBRARY = b"#!lua name=comparison\n" + b"".join(
+    b"redis.register_function('%b%d', function(_, ARGV) %b end)\n" % (call, resp, SCRIPT % (b"redis.setresp(%d)" % resp, call))
+    for call in (b"call", b"pcall")
+    for resp in (2, 3)
+)
 QUEUED = Reply("simple", b"QUEUED")
 
 
@@ -35,10 +41,11 @@ class Batch(NamedTuple):
     #: `call` or `pcall` in a script, else empty.
     script_call: str = ""
     script_protocol: int = 2
+    in_function: bool = False
 
     def __str__(self) -> str:
         script = f" redis.{self.script_call} setresp({self.script_protocol})" if self.script_call else ""
-        return f"RESP{self.protocol}{' MULTI' if self.in_multi else ''}{script}"
+        return f"RESP{self.protocol}{' MULTI' if self.in_multi else ''}{' FCALL' if self.in_function else ''}{script}"
 
     def is_plain(self) -> bool:
         return not self.in_multi and not self.script_call
@@ -58,7 +65,9 @@ class Batch(NamedTuple):
         source = SCRIPT % (b"redis.setresp(3)" if self.script_protocol == 3 else b"", self.script_call.encode())
         named = [key for key in keys if any(key in command for command in commands)] or keys[:1]
         arguments = [word for command in commands for word in (b"%d" % len(command), *command)]
-        return (b"EVAL", source, b"%d" % len(named), *named, *arguments)
+        function = b"%b%d" % (self.script_call.encode(), self.script_protocol)
+        head = (b"FCALL", function) if self.in_function else (b"EVAL", source)
+        return (*head, b"%d" % len(named), *named, *arguments)
 
 
 def unpack(reply: Reply, count: int, queueing: Sequence[Reply]) -> Outcome:

@@ -391,7 +391,7 @@ def error_in_7_0(text: bytes) -> bytes:
 
 
 def is_same_script_error(got: Reply, expected: Reply, is_redis_7_0: bool) -> bool:
-    """Redis ends the error of a failed script with its hash and line. Kvorum's suffix is another."""
-    beginning = re.sub(rb" script: [0-9a-f]{40}, on .*", b"", expected.text)
+    """Redis ends the error of a failed script with its hash or name, and its line. Kvorum's suffix is another."""
+    beginning = re.sub(rb" script: \w+, on .*", b"", expected.text)
     change = error_in_7_0 if is_redis_7_0 else bytes
     return got.kind == expected.kind == "error" and change(got.text).startswith(change(beginning))

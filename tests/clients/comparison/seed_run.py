@@ -8,7 +8,7 @@ from itertools import cycle, islice
 
 import differences
 import groups
-from batches import Batch, Outcome
+from batches import LIBRARY, Batch, Outcome
 from commands import Commands
 from differences import name_of
 from wire import Command, Connection, Reply, show
@@ -38,6 +38,9 @@ class Servers:
         self.version = info.split("redis_version:")[1].split()[0]
         self.is_redis_7_0 = self.version.startswith("7.0.")
         self.compared: Counter[bytes] = Counter()
+        for connection in (self.redis[2], next(self.kvorum[2])):
+            if (reply := connection.call(b"FUNCTION", b"LOAD", b"REPLACE", LIBRARY)).kind == "error":
+                raise ConnectionError(f"port {connection.port} refuses the library: {reply}")
 
 
 class SeedRun:
@@ -75,7 +78,8 @@ class SeedRun:
             self.compare(batch, self.draw(batch, family))
 
     def script(self, protocol: int) -> Batch:
-        return Batch(protocol, self.dice.random() < 0.15, self.dice.choice(["call", "pcall"]), self.dice.choice(PROTOCOLS))
+        in_multi, in_function = self.dice.random() < 0.15, self.dice.random() < 0.5
+        return Batch(protocol, in_multi, self.dice.choice(["call", "pcall"]), self.dice.choice(PROTOCOLS), in_function)
 
     def draw(self, batch: Batch, family: str) -> list[Command]:
         drawn: list[Command] = []

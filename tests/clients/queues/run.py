@@ -81,6 +81,8 @@ PROGRAMS = {
     "dramatiq": Program(*script(sys.executable, "with_dramatiq.py"), kept_max=4),
     # A read takes 100 entries. They stay pending for ten minutes before another consumer claims them.
     "taskiq": Program(*script(sys.executable, "with_taskiq.py"), kept_max=100),
+    # Another worker claims a job that has been idle for a minute, so all have to run.
+    "streaq": Program(*script(sys.executable, "with_streaq.py")),
     "channels": Program([PYTHON_REDIS5, "with_channels.py"], []),
     "socket.io": Program(["node", "with_socket_io.mjs"], []),
 }

@@ -193,3 +193,23 @@ fn a_list_that_has_filled_the_disks_can_be_emptied() {
     until_true(PATIENCE, "it is deleted", || client.ask(&["DEL", "jobs"]).unwrap().integer().is_some());
     until_true(PATIENCE, "there is room again", || push(&mut client).integer().is_some());
 }
+
+// Tier: long
+#[test]
+fn newer_commands_get_the_answers_of_redis_8_and_valkey_9() {
+    for (name, program) in [("redis-8.8", "redis-server"), ("valkey-9", "valkey-server")] {
+        let Some(server) = optional_program(name, program) else { continue };
+        let cluster = Cluster::start(1, &["--mode", "redis", "--durability", "interval"]);
+        let port = cluster[0].listen.port().to_string();
+        say(run("python3", &["tests/clients/comparison/newer_commands.py", &server, &port]).trim());
+    }
+}
+
+// Tier: long
+#[test]
+fn valkey_benchmark_runs_all_its_tests_in_redis_mode() {
+    let Some(benchmark) = optional_program("valkey-9", "valkey-benchmark") else { return };
+    let cluster = Cluster::start(3, &["--mode", "redis"]);
+    let figures = run(benchmark, &["-p", &cluster[0].listen.port().to_string(), "-n", "2000", "--csv"]);
+    assert!(["FUNCTION LOAD", "FCALL"].iter().all(|name| figures.contains(name)), "{figures}");
+}

@@ -18,6 +18,7 @@ mod blocking;
 mod can_stop;
 mod collections;
 mod commands;
+mod functions;
 mod heat;
 mod journals;
 mod keyspaces;

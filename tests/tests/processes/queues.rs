@@ -176,6 +176,11 @@ fn taskiq_survives_kills_in_redis_mode() {
 }
 
 #[test]
+fn streaq_survives_kills_in_redis_mode() {
+    in_redis_mode("streaq");
+}
+
+#[test]
 fn redis_py_goes_on_through_sentinel() {
     through_sentinel(Command::new(root().join(".tools/queues/bin/python")), "through_sentinel.py");
 }

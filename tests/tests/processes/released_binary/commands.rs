@@ -21,6 +21,8 @@ const TRIALS: &[fn(&Trial<'_>)] = &[
     any_owner_runs_harmless_commands,
     all_see_a_backlog_delivered_and_dropped,
     a_rehearsal_waits_for_the_gate,
+    functions_wait_for_the_gate,
+    a_newer_command_is_done_for_all_or_refused,
 ];
 
 struct Trial<'a> {
@@ -174,4 +176,38 @@ fn a_flush_is_a_step(Trial { nodes, through, .. }: &Trial<'_>) {
     assert_eq!(ask(through, &["DBSIZE"]), Reply::Integer(1));
     assert_eq!(ask(through, &["FLUSHDB"]), Reply::ok());
     nodes.iter().for_each(|node| assert_eq!(ask(node, &["KEYS", "*"]), Reply::Array(Vec::new())));
+}
+
+fn functions_wait_for_the_gate(Trial { nodes, through, name }: &Trial<'_>) {
+    let code = format!("#!lua name=trial\nredis.register_function('trial', function() return '{name}' end)");
+    let is_open = nodes.iter().all(is_upgraded);
+    let expected = |done: &str| if is_open { done.to_owned() } else { "-ERR".into() };
+    assert_eq!(shown(&ask(through, &["FUNCTION", "LOAD", "REPLACE", &code])), expected("trial"));
+    for node in *nodes {
+        assert_eq!(
+            shown(&ask(node, &["FCALL", "trial", "1", name])),
+            expected(name),
+            "through {}",
+            node.name
+        );
+    }
+}
+
+/// A released node refuses it, as the client's node and as the leader.
+fn a_newer_command_is_done_for_all_or_refused(Trial { nodes, through, name }: &Trial<'_>) {
+    let key = format!("{name}-fields");
+    let reply = shown(&ask(through, &["HSETEX", &key, "EXAT", "9000000000", "FIELDS", "1", "f", "v"]));
+    let end = match &*reply {
+        "1" => "[9000000000]",
+        "-ERR" | "-TRYAGAIN" if !nodes.iter().all(is_upgraded) => "[-2]",
+        _ => panic!("through {}: {reply}", through.name),
+    };
+    for node in *nodes {
+        assert_eq!(
+            shown(&ask(node, &["HEXPIRETIME", &key, "FIELDS", "1", "f"])),
+            end,
+            "through {}",
+            node.name
+        );
+    }
 }
