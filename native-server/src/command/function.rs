@@ -9,7 +9,7 @@ use super::session::Session;
 use super::table::Spec;
 use crate::host::resp::{Args, Replies};
 use bytes::Bytes;
-use kvorum_core::base::glob_matches;
+use kvorum_core::command::matching::Matching;
 use kvorum_core::ring::{ClusterView, Function, Libraries, Library};
 
 const NO_DUMP: &str = "Kvorum does not read or write the RDB format; copy the code of FUNCTION LIST WITHCODE with \
@@ -92,12 +92,10 @@ fn list(libraries: &Libraries, args: Args<'_>, out: &mut Replies<'_>) -> Result<
             return Err(err(format!("Unknown argument {}", shown(word))));
         }
     }
-    let mut listed = libraries.all().to_vec();
-    listed.retain(|it| {
-        pattern.as_ref().is_none_or(|pattern| glob_matches(pattern, &it.name.to_ascii_lowercase()))
-    });
+    let named = libraries.all().iter().map(|library| (library.name.to_ascii_lowercase(), library));
+    let listed = Matching::default().filter(pattern.as_deref().unwrap_or(b"*"), named, |(name, _)| name)?;
     out.array(listed.len());
-    listed.iter().for_each(|library| describe(library, with_code, out));
+    listed.iter().for_each(|(_, library)| describe(library, with_code, out));
     Ok(())
 }
 

@@ -141,7 +141,7 @@ fn a_node_that_joins_gets_a_mebibyte_of_libraries() {
 
 #[test]
 fn only_the_cluster_port_takes_a_change_twice() {
-    let cluster = start_with_cluster_ports(3, &["--mode", "strong"]);
+    let cluster = start_with_cluster_ports(3, &[]);
     let picky = "#!lua name=picky
         redis.register_function{function_name = 'picky', callback = function() return 1 end, flags = {'no-cluster'}}";
     let loads = |client: &mut Client, code: &str| shown(&client.ask(&["FUNCTION", "LOAD", code]).unwrap());

@@ -100,6 +100,15 @@ impl<'a> Args<'a> {
     pub fn at_least(self, at: usize, least: i64, wrong: Fail) -> Done<u64> {
         integer(self.get(at)).filter(|number| *number >= least).map(|number| number as u64).ok_or(wrong)
     }
+
+    /// A positive number of 31 bits, or else `wrong`.
+    pub fn small_count(self, at: usize, wrong: Fail) -> Done<usize> {
+        integer(self.get(at))
+            .filter(|count| (1..=i32::MAX.into()).contains(count))
+            .map(|it| it as usize)
+            .ok_or(wrong)
+    }
+
     /// A number of keys. It may be larger than that of the arguments.
     pub fn key_count(self, at: usize) -> Done<usize> {
         let count = self.at_least(at, 1, Fail::error("ERR numkeys should be greater than 0"))?;

@@ -79,11 +79,11 @@ impl<'a> Options<'a> {
             return Err(Fail::error("ERR FIELDS keyword specified multiple times"));
         }
         let rest = args.words.get(at + 1..).ok_or_else(|| args.wrong_arity())?;
-        let count = args.at_least(at, 1, Fail::error("ERR invalid number of fields"))?;
-        if count > (rest.len() / step) as u64 {
+        let count = args.small_count(at, Fail::error("ERR invalid number of fields"))?;
+        if count > rest.len() / step {
             return Err(Fail::error("ERR wrong number of arguments"));
         }
-        self.words = &rest[..count as usize * step];
+        self.words = &rest[..count * step];
         Ok(1 + self.words.len())
     }
 

@@ -26,8 +26,7 @@ pub const COMMANDS: &[Definition] = &[
 
 /// Returns the index of the first option of an `MSETEX`.
 fn options_at(args: Args<'_>) -> Done<usize> {
-    let invalid = Fail::error("ERR invalid numkeys value");
-    let count = i32::try_from(args.at_least(0, 1, invalid.clone())?).map_err(|_| invalid)? as usize;
+    let count = args.small_count(0, Fail::error("ERR invalid numkeys value"))?;
     if count > (args.len() - 1) / 2 {
         return Err(Fail::error("ERR wrong number of key-value pairs"));
     }
