@@ -157,7 +157,11 @@ impl Parts {
         if old.is_none_or(|old| old.topology.epoch != cx.epoch()) {
             let undisturbed = old.map(|old| fence::undisturbed(old, cx.view())).unwrap_or_default();
             self.repair.pass_fence(cx, &undisturbed);
-            self.journals.pass_fence(cx, &undisturbed);
+            let new = cx.view();
+            let keeps_jobs = old.is_some_and(|old| {
+                !fence::changes_steps((&old.topology, &old.extension), (&new.topology, &new.extension))
+            });
+            self.journals.pass_fence(cx, &undisturbed, keeps_jobs);
             self.gc.advance_trusted_time(cx);
             self.repair.on_topology(cx, old);
         }

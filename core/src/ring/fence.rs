@@ -11,10 +11,15 @@ use alloc::vec::Vec;
 
 /// Whether a setting differs on which steps or votes depend. A new keyspace has no steps yet.
 pub fn is_needed(old: (&Topology, &Extension), new: (&Topology, &Extension)) -> bool {
+    old.1.libraries_epoch != new.1.libraries_epoch || changes_steps(old, new)
+}
+
+/// Whether a step that was begun under the old settings has to be made again. New libraries do not ask for that: its
+/// calls have begun before them.
+pub fn changes_steps(old: (&Topology, &Extension), new: (&Topology, &Extension)) -> bool {
     let (before, after) = (&old.1.settings, &new.1.settings);
     before.keyspace_events != after.keyspace_events
         || old.1.sharding != new.1.sharding
-        || old.1.libraries_epoch != new.1.libraries_epoch
         || old.1.single & !new.1.single != 0
         || old.0.keyspaces.iter().any(|known| {
             before.limits_of(known.id) != after.limits_of(known.id)

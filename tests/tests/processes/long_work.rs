@@ -75,6 +75,20 @@ fn a_long_script_holds_up_only_the_writes_of_its_journal_and_is_taken_back_at_it
     assert!(other.ask(&["SCRIPT", "LOAD", &format!("{large} end")]).unwrap().error().contains("compiling"));
 }
 
+#[test]
+fn a_long_script_goes_on_through_changes_of_the_function_libraries() {
+    let cluster = Cluster::start(3, &["--transaction-time", "3000"]);
+    let mut slow = client(&cluster[1], "1");
+    send(&mut slow, &["EVAL", ENDLESS, "1", "k"]);
+    until_true(PATIENCE, "the script is at a worker", || job_count(&cluster.nodes) > 0.0);
+    for (version, node) in cluster.nodes.iter().enumerate() {
+        let code = format!("#!lua name=a\nredis.register_function('f', function() return {version} end)");
+        assert_eq!(node.client().ask(&["FUNCTION", "LOAD", "REPLACE", &code]).unwrap(), Reply::bulk("a"));
+    }
+    assert!(slow.receive().unwrap().error().contains("3000 ms"));
+    assert_eq!(job_count(&cluster.nodes), 1.0, "the script was begun again");
+}
+
 /// Runs an endless script through one node of `--mode redis` with default settings, and a write through another.
 fn assert_endless_script_ends(cluster: &Cluster, script_node: usize, writer_node: usize) {
     // The longest wait of a request is two minutes.

@@ -8,6 +8,8 @@ use core::cell::RefCell;
 pub enum Mark {
     /// A proposer ends its job because it has fetched a step of a greater ballot.
     JobOvertaken,
+    /// A job goes on although a change of the function libraries has renewed `since`.
+    JobPassesFence,
     /// An owner has reset its state for a new view, and still knows that another one is at work as proposer.
     ViewMeetsProposer,
     /// An owner keeps a leader that it hears, although gossip reports that leader down.

@@ -534,10 +534,11 @@ impl Journals {
     }
 
     /// Only settings have changed for these sorted partitions. Their snapshots go on, and forks stay known.
-    pub fn pass_fence(&mut self, cx: &mut Context, partitions: &[PartitionId]) {
+    /// With `keeps_jobs` their long transactions go on too.
+    pub fn pass_fence(&mut self, cx: &mut Context, partitions: &[PartitionId], keeps_jobs: bool) {
         let mut ids = self.journals_in_use();
         ids.retain(|id| partitions.binary_search(&id.partition).is_ok());
-        self.paxos.pass_fence(cx, &ids, partitions);
+        self.paxos.pass_fence(cx, &ids, partitions, keeps_jobs);
     }
 
     /// Returns the journals of which any part keeps state.

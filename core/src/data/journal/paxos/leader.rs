@@ -283,6 +283,11 @@ impl Leader {
         self.journals.get_mut(id).term = None;
     }
 
+    /// See [`Term::keep_job`].
+    pub fn keep_job(&mut self, cx: &Context, id: JournalId) {
+        self.term_mut(id).into_iter().for_each(|term| term.keep_job(cx));
+    }
+
     /// Gives up its ballot and all its work in a journal.
     pub fn step_down(&mut self, id: JournalId) {
         self.deactivate(id);

@@ -711,8 +711,15 @@ impl<M: StateMachine> Paxos<M> {
 
     /// The present epoch has raised the `since` of these partitions only as a *fence*: it keeps owners with
     /// old settings from voting. The owners are the same, so the snapshots of their journals go on, and forks
-    /// stay known.
-    pub fn pass_fence(&mut self, cx: &mut Context, ids: &[JournalId], partitions: &[PartitionId]) {
+    /// stay known. With `keeps_jobs`, so does each term whose step is being made by a job.
+    pub fn pass_fence(
+        &mut self,
+        cx: &mut Context,
+        ids: &[JournalId],
+        partitions: &[PartitionId],
+        keeps_jobs: bool,
+    ) {
+        ids.iter().filter(|_| keeps_jobs).for_each(|id| self.leader.keep_job(cx, *id));
         ids.iter().for_each(|id| self.follower.keep_through(*id, cx.epoch()));
         forks::keep_through_epoch(cx, partitions);
     }

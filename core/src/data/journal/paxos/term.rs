@@ -138,6 +138,17 @@ impl Term {
         self.since == cx.partition(partition).since && self.acceptors == *cx.electorate(partition)
     }
 
+    /// Goes on behind a fence if a job is making its step, or else frequent fences would never let a long one end.
+    /// The owners are the same, so their promises hold, and no question is under way.
+    pub fn keep_job(&mut self, cx: &Context) {
+        if matches!(self.phase, Phase::Building(_)) {
+            #[cfg(test)]
+            crate::base::tests::Mark::JobPassesFence
+                .hit_if(self.since != cx.partition(self.id.partition).since);
+            self.since = cx.partition(self.id.partition).since;
+        }
+    }
+
     /// Enters a phase, in which no acceptor has been asked yet.
     pub fn enter(&mut self, cx: &mut Context, phase: Phase) {
         (self.phase, self.phase_began) = (phase, cx.now().mono);
