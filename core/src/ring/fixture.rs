@@ -58,6 +58,7 @@ pub fn library(name: &str, code: &str, functions: &[&str]) -> Arc<super::Library
 
 /// The libraries after `before` has got one with this code, by the change of that id.
 pub fn loaded(before: &super::Libraries, code: &str, id: u64) -> Arc<super::Libraries> {
-    let change = super::LibraryChange::Load { library: library("a", code, &["f"]), replaces: true };
-    Arc::new(before.after(&change, id).unwrap().unwrap())
+    let change =
+        super::LibraryChange::Load { libraries: [library("a", code, &["f"])].into(), replaces: true };
+    Arc::new(before.after(&change, id).ok().flatten().expect("the code is new, and short"))
 }

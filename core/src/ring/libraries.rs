@@ -113,10 +113,10 @@ impl Library {
 /// What a client asks of the libraries.
 #[derive(Debug, Clone)]
 pub enum LibraryChange {
-    /// Adds a library. One of that name is replaced only with `replaces`.
+    /// Adds libraries, all or none. One of the same name is replaced only with `replaces`.
     Load {
-        /// The new one.
-        library: Arc<Library>,
+        /// The new ones.
+        libraries: Vec<Arc<Library>>,
         /// `REPLACE`.
         replaces: bool,
     },
@@ -166,6 +166,10 @@ pub struct Libraries {
     index: Vec<(usize, usize)>,
 }
 
+fn position_in(all: &[Arc<Library>], name: &[u8]) -> Result<usize, usize> {
+    all.binary_search_by(|library| library.name[..].cmp(name))
+}
+
 fn compare_names(one: &[u8], other: &[u8]) -> Ordering {
     one.iter().map(u8::to_ascii_lowercase).cmp(other.iter().map(u8::to_ascii_lowercase))
 }
@@ -192,11 +196,7 @@ impl Libraries {
 
     /// Finds a library by its name.
     pub fn named(&self, name: &[u8]) -> Option<&Arc<Library>> {
-        self.position_of(name).ok().map(|at| &self.all[at])
-    }
-
-    fn position_of(&self, name: &[u8]) -> Result<usize, usize> {
-        self.all.binary_search_by(|library| library.name[..].cmp(name))
+        position_in(&self.all, name).ok().map(|at| &self.all[at])
     }
 
     /// Finds a function by its name in any case.
@@ -213,17 +213,23 @@ impl Libraries {
     pub fn after(&self, change: &LibraryChange, id: u64) -> Result<Option<Libraries>, LibraryError> {
         let mut all = self.all.clone();
         match change {
-            LibraryChange::Load { library, replaces } => match self.position_of(&library.name) {
-                Ok(_) if !replaces => return Err(LibraryError::LibraryExists(library.name.clone())),
-                Ok(at) if all[at].code == library.code => return Ok(None),
-                Ok(at) => all[at] = library.clone(),
-                Err(at) => all.insert(at, library.clone()),
-            },
-            LibraryChange::Delete(name) => {
-                all.remove(self.position_of(name).map_err(|_| LibraryError::NotFound)?);
+            LibraryChange::Load { libraries, replaces } => {
+                for library in libraries {
+                    match position_in(&all, &library.name) {
+                        Ok(_) if !replaces => return Err(LibraryError::LibraryExists(library.name.clone())),
+                        Ok(at) if all[at].code == library.code => {}
+                        Ok(at) => all[at] = library.clone(),
+                        Err(at) => all.insert(at, library.clone()),
+                    }
+                }
             }
-            LibraryChange::Flush if all.is_empty() => return Ok(None),
+            LibraryChange::Delete(name) => {
+                all.remove(position_in(&all, name).map_err(|_| LibraryError::NotFound)?);
+            }
             LibraryChange::Flush => all.clear(),
+        }
+        if all == self.all {
+            return Ok(None);
         }
         let bytes = all.iter().map(|library| library.byte_count()).sum();
         if bytes > LIBRARY_BYTES_MAX {
@@ -237,13 +243,13 @@ impl Libraries {
         }
     }
 
-    /// Returns a name that two functions have, as the library of `change` writes it.
+    /// Returns a name that two functions have, as a library of `change` writes it.
     fn repeated_name(&self, change: &LibraryChange) -> Option<&Bytes> {
-        let LibraryChange::Load { library: new, .. } = change else { return None };
+        let LibraryChange::Load { libraries, .. } = change else { return None };
         self.index.windows(2).find_map(|pair| {
             let ((library, one), (_, other)) = (self.at(pair[0]), self.at(pair[1]));
-            let name = if library.name == new.name { &one.name } else { &other.name };
-            one.name.eq_ignore_ascii_case(&other.name).then_some(name)
+            let is_new = || libraries.iter().any(|new| new.name == library.name);
+            one.name.eq_ignore_ascii_case(&other.name).then(|| if is_new() { &one.name } else { &other.name })
         })
     }
 

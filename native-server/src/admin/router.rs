@@ -65,6 +65,7 @@ pub fn router(admin: Admin, hub: Hub) -> Router {
         .route("/backup/done", post(last_backup::done).with_state(last_backup))
         .route("/users", post(client_calls::add_users))
         .route("/functions", get(libraries::list).post(libraries::load))
+        .route("/functions/{name}", delete(libraries::delete))
         .merge(of_keyspace.clone())
         .nest("/keyspace/{number}", of_keyspace)
         .merge(shared)

@@ -1,4 +1,4 @@
-//! The answer to `GET /functions`.
+//! The lists that `/functions` returns and takes.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,6 @@ impl ListedLibrary {
     pub fn code(&self) -> Result<Vec<u8>, String> {
         BASE64_STANDARD
             .decode(&self.code_base64)
-            .map_err(|error| format!("the node's answer cannot be read: {error}"))
+            .map_err(|error| format!("the code of a library is not base64: {error}"))
     }
 }

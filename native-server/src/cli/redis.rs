@@ -179,8 +179,8 @@ fn import(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result
             let (copied, seconds) = (read.saturating_sub(left_out), began.elapsed().as_secs_f64());
             let said =
                 format!("{} copied to keyspace {} in {seconds:.1} s{details}", keys(copied), at.keyspace);
-            match functions::copy(&source, &at.admin) {
-                Ok(()) => (if left_out == 0 { DONE } else { PARTLY }, said),
+            match functions::copy(&source, &at.admin, &Default::default()) {
+                Ok(_) => (if left_out == 0 { DONE } else { PARTLY }, said),
                 Err(why) => (PARTLY, format!("{said}\n{why}")),
             }
         }

@@ -240,7 +240,7 @@ fn add_libraries(backup: &Backup, options: &RestoreOptions) -> Result<String, St
         let is_other = |name: &String, code: &mut _| known.get(name).is_some_and(|known| known != code);
         kept.extend(codes.extract_if(.., is_other).map(|(name, _)| name));
     }
-    libraries::load(&options.admin, codes)
+    libraries::load(&options.admin, &codes)
         .map_err(|why| format!("the cluster refuses function libraries:{why}"))?;
     Ok(match kept.join(", ") {
         names if names.is_empty() => names,

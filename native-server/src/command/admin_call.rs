@@ -44,8 +44,8 @@ pub struct LibraryRequest {
 pub enum LibraryCommand {
     /// `LOAD`.
     Load {
-        /// The code.
-        source: LibrarySource,
+        /// The libraries. A Redis client sends one.
+        sources: Vec<LibrarySource>,
         /// `REPLACE`.
         replaces: bool,
     },

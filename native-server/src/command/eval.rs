@@ -67,11 +67,12 @@ pub fn plan_function(
 ) -> Result<Plan, CommandError> {
     check_gate(node.view().ok_or_else(no_member)?)?;
     let only_reads = node.settings().libraries.get().function(args.get(1)).map(|(_, it)| it.only_reads());
+    // Redis looks for the function before it looks at the keys.
+    let if_known = move |error| if only_reads.is_some() { error } else { err(NO_FUNCTION) };
     let count = integer(args.get(2)).map_err(|_| err("Bad number of keys provided"));
-    let keys = count.and_then(|count| key_count(count, args));
-    let keys = keys.map_err(|error| if only_reads.is_some() { error } else { err(NO_FUNCTION) })?;
+    let keys = count.and_then(|count| key_count(count, args)).map_err(if_known)?;
     let (is_read_only, only_reads) = (spec.verb == Verb::FCallRo, only_reads == Some(true));
-    check_keys(args, keys, is_read_only || only_reads, scope_of(session, node))?;
+    check_keys(args, keys, is_read_only || only_reads, scope_of(session, node)).map_err(if_known)?;
     let callee = Callee::Function { name: Bytes::copy_from_slice(args.get(1)), only_reads };
     Ok(plan_call((callee, is_read_only), (args, keys), session, node, now_ms))
 }

@@ -62,7 +62,7 @@ fn load(args: Args<'_>) -> Result<LibraryCommand, CommandError> {
     if let Some(option) = (2..last).map(|at| args.get(at)).find(|option| !is(option, "replace")) {
         return Err(err(format!("Unknown option given: {}", shown(option))));
     }
-    Ok(LibraryCommand::Load { source: LibrarySource::parse(args.get(last))?, replaces: last > 2 })
+    Ok(LibraryCommand::Load { sources: vec![LibrarySource::parse(args.get(last))?], replaces: last > 2 })
 }
 
 fn flush(args: Args<'_>) -> Result<LibraryCommand, CommandError> {

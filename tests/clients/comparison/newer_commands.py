@@ -20,7 +20,7 @@ COUNT = 6_000
 HASHES, STRINGS, FIELDS = ["{t}h", "{t}g"], ["{t}a", "{t}b", "{t}c"], ["a", "b", "c", ""]
 # Ends that are given as times are equal on both sides. Spans are long, and count only as such.
 END = "EXAT 8000000000 | PXAT 9000000000123 | EX 900000 | PX 900000000"
-FIXED_FROM_MS = 8 * 10**12
+EXACT_ENDS = (b"-2", b"-1", b"8000000000000", b"9000000000123")
 BOTH = f"""
 HSETEX hash [ FNX | FXX ] [ {END} | KEEPTTL ] FIELDS pairs
 HSETEX hash [ {END} | KEEPTTL ] FIELDS pairs
@@ -83,14 +83,15 @@ class Server:
         reply, *replies, _ = self.writer.pipeline([command, *reads, (b"APPEND", b"{t}end", b".")])
         events = []
         while (event := self.subscriber.read().leaves()[2:])[1] != b"{t}end" or not event[0].endswith(b"append"):
-            events.append(event)
+            # Damage may have made other keys, which expire at any time.
+            events += [event] if event[1].startswith(b"{t}") else []
         return reply, [list(map(without_span, one.items or [one])) for one in replies], events
 
 
 def without_span(reply: Reply) -> bytes:
     if reply.kind == "error":
         return b"-"
-    return b"span" if reply.kind == "integer" and 0 < int(reply.text) < FIXED_FROM_MS else reply.text
+    return b"span" if reply.kind == "integer" and reply.text not in EXACT_ENDS else reply.text
 
 
 def has_same_events(words: list[str], is_valkey: bool) -> bool:

@@ -315,7 +315,8 @@ fn libraries_move_in_from_a_redis_and_out_to_one() {
     import(&source.url(), node, &verify, 1, &["has other code for them: stock"]);
 
     let follower = Follower::start(&source.url(), node, &["--overwrite"]);
-    load(&mut source.client(), &stock(3));
+    play(&mut source.client(), "FUNCTION DELETE stock");
+    load(&mut source.client(), &stock(3).replace("name=stock", "name=renamed"));
     follower.finish(0, "both sides are equal");
     let target = Redis::start(&[]);
     move_out(node, "1", &target);
@@ -323,6 +324,17 @@ fn libraries_move_in_from_a_redis_and_out_to_one() {
 
     load(&mut source.client(), &padded("huge", 2 << 20));
     import(&source.url(), node, &keyspace, 3, &["1 key copied", "huge: ERR not done"]);
+}
+
+#[test]
+fn an_import_loads_any_number_of_libraries_in_one_change() {
+    let (source, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
+    let mut client = source.client();
+    (0..500).for_each(|number| load(&mut client, &padded(&format!("f{number}"), 100)));
+    let before = epoch(&cluster);
+    import(&source.url(), &cluster[0], &[], 0, &["500 function libraries copied"]);
+    assert_eq!(epoch(&cluster), before + 1);
+    converse(&mut cluster[0].client(), "FCALL f499 0 => 1");
 }
 
 #[test]

@@ -1,10 +1,12 @@
+//! What changes of the libraries do, and their bytes.
+
 use super::*;
 use crate::base::tests::flipped;
 use crate::ring::fixture::library;
 use alloc::vec;
 
 fn load(name: &str, code: &str, functions: &[&str], replaces: bool) -> LibraryChange {
-    LibraryChange::Load { library: library(name, code, functions), replaces }
+    LibraryChange::Load { libraries: vec![library(name, code, functions)], replaces }
 }
 
 fn changed(libraries: &Libraries, change: &LibraryChange, id: u64) -> Libraries {
@@ -44,6 +46,16 @@ fn the_same_code_changes_nothing_and_a_taken_name_is_refused() {
 }
 
 #[test]
+fn libraries_that_are_loaded_together_can_swap_functions() {
+    let libraries = vec![library("stock", "3", &["send"]), library("mail", "4", &["take"])];
+    let swapped = changed(&two(), &LibraryChange::Load { libraries, replaces: true }, 3);
+    assert_eq!(
+        ["send", "take"].map(|name| swapped.function(name.as_bytes()).unwrap().0.name.clone()),
+        ["stock", "mail"]
+    );
+}
+
+#[test]
 fn the_limit_counts_all_libraries_but_not_the_one_that_is_replaced() {
     let with = |name, bytes| two().after(&load(name, &"x".repeat(bytes), &["f"], true), 3).map(drop);
     // The names of the functions of the two are longer than their code.
@@ -74,7 +86,8 @@ fn their_bytes_stay() {
     let function = Function { name: "f".into(), description: Some("d".into()), flags: 9 };
     assert!(function.only_reads() && function.refuses_cluster());
     let library = Arc::new(Library::new("a".into(), "c".into(), vec![function], true));
-    let libraries = changed(&Libraries::default(), &LibraryChange::Load { library, replaces: false }, 7);
+    let libraries =
+        changed(&Libraries::default(), &LibraryChange::Load { libraries: vec![library], replaces: false }, 7);
     let mut bytes = Vec::new();
     libraries.encode(&mut Writer(&mut bytes));
     assert_eq!(bytes, b"\x01\x07\0\0\0\0\0\0\0\x01\x01a\x01c\x01\x01\x01f\x09\x01\x01d");

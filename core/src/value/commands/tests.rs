@@ -247,7 +247,7 @@ const FORMS: &[(&str, &str)] = &[
     ("hgetdel", "K fields 1 M|K fields 3 M M M"),
     ("msetex", "1 K M|2 K M K M nx/xx/keepttl|2 K M K M ex/px/exat/pxat N"),
     ("delex", "K|K ifeq/ifne M|K ifdeq/ifdne 0123456789abcdef"),
-    ("delifeq", "K M"),
+    ("delifeq", "K M|lock me"),
     ("digest .probe .fence", "K"),
     ("lpop rpop spop zpopmin zpopmax", "K|K N"),
     ("lrange ltrim zremrangebyrank", "K I I"),
@@ -433,7 +433,7 @@ fn draw_run(seed: u64) -> (Partition, Vec<String>) {
             draw_line(random, definition.unwrap().name)
         }
     };
-    (partition, (0..60).map(line).collect())
+    (partition, ["set lock me".into()].into_iter().chain((0..60).map(line)).collect())
 }
 
 /// What the server and the journal ask a call before they run it.
@@ -478,7 +478,9 @@ fn any_arguments_leave_the_records_consistent() {
                 assert!(is_done && !only_reads, "{after} has written");
                 partition.check(&after);
             }
-            if is_done && (only_reads || written_count > 0 || line.starts_with(".index")) {
+            if is_done
+                && (only_reads || written_count > 0 || [".index", ".fence"].contains(&call.definition.name))
+            {
                 idle.remove(call.definition.name);
             }
         }

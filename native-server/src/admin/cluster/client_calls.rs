@@ -59,7 +59,9 @@ pub async fn serve(admin: Admin, mut calls: UnboundedReceiver<(Caller, AdminCall
                 }
                 AdminCall::ChangeLibraries(actor, request) => {
                     let done = match &request.command {
-                        LibraryCommand::Load { source, .. } => AdminCallDone::Loaded(source.name.clone()),
+                        LibraryCommand::Load { sources, .. } if let [source] = &sources[..] => {
+                            AdminCallDone::Loaded(source.name.clone())
+                        }
                         _ => AdminCallDone::Set,
                     };
                     libraries::change(&admin, &actor, request)

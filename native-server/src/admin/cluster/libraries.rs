@@ -12,7 +12,7 @@ use crate::command::{
     CommandError, LibraryCommand, LibraryRequest, LibrarySource, check_gate, refusal_message,
 };
 use crate::shared::access::{Actor, random};
-use axum::extract::State;
+use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -21,7 +21,9 @@ use kvorum_core::base::{KeyspaceId, MemberId};
 use kvorum_core::command::{err, library_fence};
 use kvorum_core::control::{Input, MemberSnapshot, Setting, UsersRequest};
 use kvorum_core::data::{Op, Reply};
-use kvorum_core::ring::{ClusterView, Libraries, Library, LibraryChange, LibraryError, Liveness};
+use kvorum_core::ring::{
+    ClusterView, LIBRARY_BYTES_MAX, Libraries, Library, LibraryChange, LibraryError, Liveness,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -61,13 +63,27 @@ pub async fn list(State(admin): State<Admin>) -> Json<Vec<ListedLibrary>> {
     Json(libraries.all().iter().map(|library| ListedLibrary::new(&library.name, library.code())).collect())
 }
 
-/// `POST /functions`: `FUNCTION LOAD REPLACE` of the body.
-pub async fn load(State(admin): State<Admin>, Extension(actor): Extension<Actor>, code: Bytes) -> Response {
-    let loaded = async {
-        let command = LibraryCommand::Load { source: LibrarySource::parse(&code)?, replaces: true };
-        change(&admin, &actor, LibraryRequest { command, may_be_repeated: false }).await
-    };
-    match loaded.await {
+/// `POST /functions`: loads a list of libraries in one change, in place of any of the same names.
+pub async fn load(State(admin): State<Admin>, Extension(actor): Extension<Actor>, body: Bytes) -> Response {
+    let source_of = |library: &ListedLibrary| LibrarySource::parse(&library.code().map_err(err)?);
+    let listed = serde_json::from_slice::<Vec<ListedLibrary>>(&body).map_err(|error| err(error.to_string()));
+    match listed.and_then(|listed| listed.iter().map(source_of).collect()) {
+        Ok(sources) => answer(&admin, &actor, LibraryCommand::Load { sources, replaces: true }).await,
+        Err(error) => bad(&error.message),
+    }
+}
+
+/// `DELETE /functions/NAME`.
+pub async fn delete(
+    State(admin): State<Admin>,
+    Extension(actor): Extension<Actor>,
+    Path(name): Path<String>,
+) -> Response {
+    answer(&admin, &actor, LibraryCommand::Delete(name.into())).await
+}
+
+async fn answer(admin: &Admin, actor: &Actor, command: LibraryCommand) -> Response {
+    match change(admin, actor, LibraryRequest { command, may_be_repeated: true }).await {
         Ok(()) => StatusCode::NO_CONTENT.into_response(),
         Err(error) if error.code == "ERR" => bad(&error.message),
         Err(error) => problem(StatusCode::SERVICE_UNAVAILABLE, error.code, error.message.into()),
@@ -76,16 +92,22 @@ pub async fn load(State(admin): State<Admin>, Extension(actor): Extension<Actor>
 
 /// Makes a change. Once it has succeeded, no call that begins later runs older code.
 pub async fn change(admin: &Admin, actor: &Actor, request: LibraryRequest) -> Result<(), CommandError> {
-    let libraries = current_libraries(admin).await?;
+    let current = current_libraries(admin).await?;
     let change = match request.command {
-        LibraryCommand::Load { source, replaces } => {
-            let library = match libraries.named(&source.name) {
-                // Redis looks at the name before the code, so code that would be refused need not be compiled.
-                Some(known) if *known.code() == source.code => known.clone(),
-                Some(_) if !replaces => return Err(refused(&LibraryError::LibraryExists(source.name))),
-                _ => compile(admin, source).await?,
-            };
-            LibraryChange::Load { library, replaces }
+        LibraryCommand::Load { sources, replaces } => {
+            let (mut libraries, bytes) = (Vec::new(), sources.iter().map(|source| source.code.len()).sum());
+            if bytes > LIBRARY_BYTES_MAX {
+                return Err(refused(&LibraryError::TooLarge(bytes)));
+            }
+            for source in sources {
+                libraries.push(match current.named(&source.name) {
+                    Some(known) if *known.code() == source.code => known.clone(),
+                    // Redis looks at the name before it compiles the code.
+                    Some(_) if !replaces => return Err(refused(&LibraryError::LibraryExists(source.name))),
+                    _ => compile(admin, source).await?,
+                });
+            }
+            LibraryChange::Load { libraries, replaces }
         }
         LibraryCommand::Delete(name) => LibraryChange::Delete(name),
         LibraryCommand::Flush => LibraryChange::Flush,
@@ -103,14 +125,11 @@ pub async fn change(admin: &Admin, actor: &Actor, request: LibraryRequest) -> Re
 
 /// Whether a change is refused only because it is done already.
 fn is_repetition(admin: &Admin, change: &LibraryChange, error: &LibraryError) -> bool {
-    match (change, error) {
-        (LibraryChange::Load { library, .. }, LibraryError::LibraryExists(name)) => admin
-            .shared
-            .settings
-            .libraries
-            .get()
-            .named(name)
-            .is_some_and(|known| known.code() == library.code()),
+    match change {
+        LibraryChange::Load { libraries, .. } => {
+            let current = admin.shared.settings.libraries.get();
+            libraries.iter().all(|new| current.named(&new.name).is_some_and(|it| it.code() == new.code()))
+        }
         _ => *error == LibraryError::NotFound,
     }
 }
@@ -205,9 +224,10 @@ async fn propose(admin: &Admin, next: &Arc<Libraries>) -> Option<bool> {
 
 fn described(change: &LibraryChange) -> String {
     match change {
-        LibraryChange::Load { library, .. } => {
-            format!("loaded function library {}", library.name.escape_ascii())
-        }
+        LibraryChange::Load { libraries, .. } => match &libraries[..] {
+            [library] => format!("loaded function library {}", library.name.escape_ascii()),
+            all => format!("loaded {} function libraries", all.len()),
+        },
         LibraryChange::Delete(name) => format!("deleted function library {}", name.escape_ascii()),
         LibraryChange::Flush => "deleted all function libraries".into(),
     }

@@ -77,6 +77,7 @@ impl Need {
             "scan" => Need::AllKeys(&["scan", "get"], KeyUse::READ),
             "missing" | "lookup" => Need::AllKeys(&["get"], KeyUse::READ),
             "functions" if method == Method::POST => Need::Command("function|load"),
+            "functions" if method == Method::DELETE => Need::Command("function|delete"),
             "functions" => Need::Command("function|list"),
             "backup" => Need::Backup,
             _ => Need::Admin,
@@ -182,7 +183,11 @@ pub async fn permit(
         Ok(()) if login.is_provisional && !matches!(need, Need::Figures | Need::Inside) => {
             (StatusCode::SERVICE_UNAVAILABLE, no_member())
         }
-        Ok(()) if matches!(need, Need::Admin | Need::Command(_)) && request.method() == Method::POST => {
+        Ok(()) if matches!(need, Need::Command(_)) => {
+            request.extensions_mut().insert(actor);
+            return next.run(request).await;
+        }
+        Ok(()) if need == Need::Admin && request.method() == Method::POST => {
             let asked = format!("requested POST {}", request.uri().to_string().escape_default());
             request.extensions_mut().insert(actor.clone());
             let response = next.run(request).await;

@@ -19,6 +19,7 @@ use super::{RedisOptions, announce, functions, groups, warn};
 use crate::api::entry::Entry;
 use crate::cli::client::Client;
 use crate::cli::exit::{DONE, PARTLY, complain};
+use crate::cli::libraries::Codes;
 use crate::cli::loading::{Findings, Loader, OLDER_NODE, Target, has_keys, keys, quoted, scan};
 use crate::cli::options::KeysOptions;
 use bytes::Bytes;
@@ -48,6 +49,8 @@ struct Follower<'a> {
     at: &'a KeysOptions,
     client: Client,
     target: Target,
+    /// Those that were copied at the start.
+    libraries: Codes,
     /// When SIGINT came.
     stopped_at: Arc<OnceLock<Instant>>,
 }
@@ -59,7 +62,15 @@ pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
     if !target.may_delete.ok_or(OLDER_NODE)? {
         return Err("--follow deletes keys, and this user of the cluster may not run DEL".into());
     }
-    let follower = Follower { address, pattern: options.pattern(), at, client, target, stopped_at };
+    let mut follower = Follower {
+        address,
+        pattern: options.pattern(),
+        at,
+        client,
+        target,
+        libraries: Codes::new(),
+        stopped_at,
+    };
     let (mut source, tracking) =
         follower.connect(&[]).map_err(|(Interruption::Broken(why) | Interruption::Fatal(why))| why)?;
     source.check_is_loaded()?;
@@ -81,7 +92,8 @@ pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
     }
     announce(&source, &follower.target);
     // They are copied again at the end. This tells of a refusal while the writers still run.
-    functions::copy(&source, &at.admin).unwrap_or_else(warn);
+    follower.libraries =
+        functions::copy(&source, &at.admin, &Codes::new()).inspect_err(|why| warn(why)).unwrap_or_default();
     Ok(follower.follow(source, tracking, has_keys).unwrap_or_else(|why| {
         let advice = "keeps what was copied. If the source has the data that you want, run this again with --overwrite";
         (PARTLY, format!("the import is INCOMPLETE: {why}\nKeyspace {keyspace} {advice}"))
@@ -330,7 +342,7 @@ impl Session<'_> {
     }
     /// Compares both sides, and again each key that changes meanwhile. Returns the number of keys, and those that differ.
     fn verify(&mut self) -> Result<(u64, Findings), Interruption> {
-        let Follower { address, client, target, pattern, at, stopped_at } = self.follower;
+        let Follower { address, client, target, pattern, at, stopped_at, .. } = self.follower;
         let (mut comparison, mut own) =
             (Comparison::new(client, target, pattern), Source::open(address, target, at.keyspace)?);
         comparison.run(&mut own, || {
@@ -363,7 +375,7 @@ impl Session<'_> {
             let count = keys(findings.count());
             return Ok((PARTLY, format!("{count} not copied, or not completely:{findings}\n{refusal}")));
         }
-        if let Err(why) = functions::copy(self.source, &self.follower.at.admin) {
+        if let Err(why) = functions::copy(self.source, &self.follower.at.admin, &self.follower.libraries) {
             return Ok((PARTLY, format!("{why}\n{refusal}")));
         }
         complain(format!("caught up in {:.1} s; verifying", stopped_at.elapsed().as_secs_f64()));

@@ -49,8 +49,7 @@ impl LibrarySource {
 
     /// Runs the code, and notes what it registers. That may take long, so no data thread does it.
     pub fn compile(self) -> Result<Library, CommandError> {
-        let compiled = compile(self.name, self.code, LOAD_TIME_MAX);
-        compiled.map_err(|why| err(why.strip_prefix("ERR ").unwrap_or(&why).to_owned()))
+        compile(self.name, self.code, LOAD_TIME_MAX).map_err(err)
     }
 }
 

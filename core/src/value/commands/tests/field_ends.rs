@@ -107,7 +107,7 @@ fn draw_change(
             (format!("hsetex {key} {end} fields {} {} 8", names.len(), names.join(" 8 ")), [1].into())
         }
         12 => {
-            let new = Some(now_ms - 5 + random.below(40)).filter(|_| random.chance(2, 3));
+            let new = random.chance(2, 3).then(|| now_ms - 5 + random.below(40));
             let of_name = |name| {
                 let field = model.get_mut(name).filter(|it| it.1.is_none_or(|end| end > now_ms))?;
                 field.1 = new;

@@ -6,10 +6,10 @@
 
 use super::{CALL_FUNCTION, LOAD_LIBRARY, Limits, MACHINE, push_list, with_machine};
 use crate::command::script::commands::Commands;
-use crate::command::script::convert::answer_of;
+use crate::command::script::convert::{answer_of, text_of};
 use crate::command::script::library;
 use crate::command::script::limits::{CpuMeter, MEMORY_MAX, in_time, interrupt, limited};
-use crate::command::script::stack::{self, Frame, Value as LuaValue};
+use crate::command::script::stack::{self, Error, Frame, Value as LuaValue};
 use crate::command::script::value::Value;
 use bytes::Bytes;
 use kvorum_core::base::Micros;
@@ -43,25 +43,29 @@ struct Instance {
     is_intact: bool,
 }
 
-/// Compiles the code of a new library and runs it, in a state of its own. `Err` is the error for the client.
+/// Compiles the code of a new library and runs it, in a state of its own. `Err` says what is wrong with it.
 pub fn compile(name: Bytes, code: Bytes, time: Duration) -> Result<Library, String> {
     // A state with more memory would be dropped after each call.
     let (limits, mut meter) = (Limits { time, memory_bytes: MEMORY_MAX / 2 }, CpuMeter::start());
     MACHINE.set(None);
     let described = with_machine(limits, &mut |_, _| Response::Null, |frame, _, _| {
-        push_load(frame, 1, Some(&code), true)?;
-        frame.pop(|value| answer_of(value, library::protocol()))
+        match push_load(frame, 1, Some(&code), true) {
+            Err(Error::Pushed) => {
+                frame.pop(|why| Ok(Some(Value::Error(text_of(why).unwrap_or_default().into()))))
+            }
+            loaded => loaded.and_then(|()| frame.pop(|value| answer_of(value, library::protocol()))),
+        }
     });
     let is_slow = meter.time() > SLOW_LOAD_TIME;
     MACHINE.set(None);
     let functions: Vec<Function> = match described {
         Ok(Value::Array(all)) => all.into_iter().filter_map(function_of).collect(),
         Ok(Value::Error(text)) => return Err(String::from_utf8_lossy(&text).into_owned()),
-        Err(Stop::TooLong) => return Err("ERR Error registering functions: ERR FUNCTION LOAD timeout".into()),
-        _ => return Err("ERR Error registering functions: not enough memory".into()),
+        Err(Stop::TooLong) => return Err("Error registering functions: ERR FUNCTION LOAD timeout".into()),
+        _ => return Err("Error registering functions: not enough memory".into()),
     };
     if functions.is_empty() {
-        return Err("ERR No functions registered".into());
+        return Err("No functions registered".into());
     }
     Ok(Library::new(name, code, functions, is_slow))
 }
