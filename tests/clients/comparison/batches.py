@@ -1,4 +1,4 @@
-"""The ways to send some commands: plain, in a transaction, in a script or a function. Each gives back one reply for each command."""
+"""The ways to send some commands: plain, in a transaction, a script or a function. Each gives one reply for each command."""
 from __future__ import annotations
 
 from collections.abc import Sequence

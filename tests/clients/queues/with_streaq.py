@@ -14,17 +14,18 @@ STREAM = "streaq:default:queues:normal"
 worker = Worker(redis_url=orders.URL)
 
 
-@worker.task
-async def job(number: int) -> None:
+async def run_job(number: int) -> None:
     orders.job(number)
 
 
-@worker.task
-async def fail_once(value: int) -> int:
+async def run_failing(value: int) -> int:
     try:
         return orders.fail_once(value)
     except RuntimeError as error:
         raise StreaqRetry("on purpose", delay=1) from error
+
+
+job, fail_once = worker.task(run_job), worker.task(run_failing)
 
 
 async def enqueue(number: int) -> None:

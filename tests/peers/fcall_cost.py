@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the CPU time of FCALL, divided by that of EVALSHA of the same code.
 
-usage: tests/peers/functions.py KVORUM VALKEY_BENCHMARK
+usage: tests/peers/fcall_cost.py KVORUM VALKEY_BENCHMARK
 
 It starts one node of `--mode redis`, and then three. The calls take turns in each round, and the figure is the median
 of the rounds' ratios. The CPU time is that of all nodes.
