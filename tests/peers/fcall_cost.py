@@ -17,10 +17,11 @@ import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from itertools import permutations
 from pathlib import Path
 
-ROUNDS = 15
-CALLS = 60_000
+ROUNDS_OF_EACH_ORDER = 15
+CALLS = 20_000
 LARGE_BYTES = 200_000
 # The name, the flags and the body of each call.
 KINDS = [
@@ -79,7 +80,7 @@ def cpu_seconds(pids: list[int]) -> float:
 def cost(benchmark: str, port: int, pids: list[int], call: list[str]) -> float:
     """Returns the CPU time of one call, in microseconds."""
     before = cpu_seconds(pids)
-    load = ["-p", str(port), "-n", str(CALLS), "-P", "16", "-r", "10000"]
+    load = ["-p", str(port), "-n", str(CALLS), "-c", "1", "-P", "500", "-r", "10000"]
     subprocess.run([benchmark, *load, *call, "1", "key:__rand_int__", "1"], capture_output=True, check=True)
     return (cpu_seconds(pids) - before) / CALLS * 1e6
 
@@ -94,7 +95,9 @@ def main() -> None:
             for kind, flag, body in KINDS:
                 sha = ask(port, "SCRIPT", "LOAD", last=f"#!lua flags={flag}\n{body}")
                 calls = [["EVALSHA", sha], ["FCALL", f"small_{kind}"], ["FCALL", f"large_{kind}"]]
-                rounds = [[cost(benchmark, port, pids, call) for call in calls] for _ in range(ROUNDS)]
+                # In a fixed order, periodic work such as a flush would always fall to the same call.
+                orders = list(permutations(range(len(calls)))) * ROUNDS_OF_EACH_ORDER
+                rounds = [{at: cost(benchmark, port, pids, calls[at]) for at in order} for order in orders]
                 script = statistics.median(costs[0] for costs in rounds)
                 small, large = (statistics.median(costs[at] / costs[0] for costs in rounds) for at in (1, 2))
                 print(f"| {count} | {kind} | {script:.1f} µs | {small:.2f} | {large:.2f} |", flush=True)

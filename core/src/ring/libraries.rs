@@ -162,8 +162,24 @@ pub struct Libraries {
     changes: Vec<u64>,
     /// Sorted by name.
     all: Vec<Arc<Library>>,
-    /// Derived: the place of each function among `all`, sorted by its name in lower case.
-    index: Vec<(usize, usize)>,
+    /// Derived: the place of each function, sorted by its hash and then by its name in lower case.
+    index: Vec<Place>,
+}
+
+/// Where a function is among all libraries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Place {
+    /// Of its name. Each call searches the index, and names often begin alike.
+    hash: u32,
+    library: usize,
+    function: usize,
+}
+
+/// FNV-1a of a name in lower case.
+fn hash_of(name: &[u8]) -> u32 {
+    name.iter().fold(0x811c_9dc5, |hash, byte| {
+        (hash ^ u32::from(byte.to_ascii_lowercase())).wrapping_mul(0x0100_0193)
+    })
 }
 
 fn position_in(all: &[Arc<Library>], name: &[u8]) -> Result<usize, usize> {
@@ -176,11 +192,14 @@ fn compare_names(one: &[u8], other: &[u8]) -> Ordering {
 
 impl Libraries {
     fn new(changes: Vec<u64>, all: Vec<Arc<Library>>) -> Libraries {
-        let places =
-            all.iter().enumerate().flat_map(|(at, it)| (0..it.functions.len()).map(move |nth| (at, nth)));
-        let (mut index, name_at): (Vec<_>, _) =
-            (places.collect(), |&(at, nth): &(usize, usize)| &all[at].functions[nth].name);
-        index.order_by(|one, other| compare_names(name_at(one), name_at(other)));
+        let mut index = Vec::new();
+        for (library, it) in all.iter().enumerate() {
+            let place =
+                |(function, it): (usize, &Function)| Place { hash: hash_of(&it.name), library, function };
+            index.extend(it.functions.iter().enumerate().map(place));
+        }
+        let name_at = |place: &Place| &all[place.library].functions[place.function].name;
+        index.order_by(|a, b| a.hash.cmp(&b.hash).then_with(|| compare_names(name_at(a), name_at(b))));
         Libraries { changes, all, index }
     }
 
@@ -201,12 +220,15 @@ impl Libraries {
 
     /// Finds a function by its name in any case.
     pub fn function(&self, name: &[u8]) -> Option<(&Library, &Function)> {
-        let found = self.index.binary_search_by(|place| compare_names(&self.at(*place).1.name, name));
+        let hash = hash_of(name);
+        let found = self.index.binary_search_by(|place| {
+            place.hash.cmp(&hash).then_with(|| compare_names(&self.at(*place).1.name, name))
+        });
         found.ok().map(|found| self.at(self.index[found]))
     }
 
-    fn at(&self, (at, nth): (usize, usize)) -> (&Library, &Function) {
-        (&self.all[at], &self.all[at].functions[nth])
+    fn at(&self, Place { library, function, .. }: Place) -> (&Library, &Function) {
+        (&self.all[library], &self.all[library].functions[function])
     }
 
     /// Returns the libraries after the change with that id, or `None` if it leaves them as they are.

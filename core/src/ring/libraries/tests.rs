@@ -34,6 +34,14 @@ fn a_function_is_found_in_any_case_and_goes_with_its_library() {
 }
 
 #[test]
+fn names_with_the_same_hash_are_different_functions() {
+    let names = ["liquid", "costarring"];
+    assert_eq!(hash_of(names[0].as_bytes()), hash_of(names[1].as_bytes()));
+    let libraries = changed(&two(), &load("words", "3", &names, false), 3);
+    assert!(names.iter().all(|name| libraries.function(name.as_bytes()).unwrap().1.name == name));
+}
+
+#[test]
 fn the_same_code_changes_nothing_and_a_taken_name_is_refused() {
     let after = |change| two().after(&change, 3);
     assert_eq!(after(load("mail", "2", &["send"], true)), Ok(None));
