@@ -217,7 +217,7 @@ fn tools_get_the_answers_that_redis_7_4_gives() {
          ACL SETUSER old +hgetex => OK",
     );
     for name in ["HGETEX", "HSETEX", "HGETDEL"] {
-        assert!(client.ask(&[name, "k"]).unwrap().error().starts_with("ERR unknown command"));
+        assert!(client.ask(&[name, "k"]).unwrap().error().starts_with("ERR wrong number of arguments"));
     }
 
     let field = |client: &mut Client, name: &str| -> u64 {
