@@ -126,6 +126,22 @@ fn flush_all(node: &Node, database: &str) -> Reply {
     reply
 }
 
+/// Waits until a node sees all three up, and is ready. If its disk has filled before it had the last steps, it must say
+/// instead that it has no room to catch up.
+fn wait_ready_or_without_room(node: &Node) {
+    until(PATIENCE, &format!("{} is ready, or has no room to catch up", node.name), || {
+        let get = |path| http::get(node.admin, path).map_err(|error| error.to_string());
+        let status: serde_json::Value =
+            serde_json::from_str(&get("/status")?.text()).map_err(|error| error.to_string())?;
+        let all = |name: &str| status[name].as_array().into_iter().flatten();
+        let lacks_room =
+            all("problems").any(|it| it["code"] == "no-room-to-catch-up" && it["nodes"][0] == node.name);
+        let up_count = all("nodes").filter(|it| it["state"] == "up").count();
+        let is_done = up_count == 3 && (lacks_room || get("/readyz")?.status == 200);
+        is_done.then_some(()).ok_or_else(|| format!("{up_count} are up: {}", status["problems"]))
+    });
+}
+
 /// Three full nodes restart, answer reads, take `FLUSHALL`, and then writes again.
 fn restart_and_empty(
     cluster: &mut Cluster,
@@ -138,7 +154,7 @@ fn restart_and_empty(
         assert!(node.terminate().0.success());
     }
     (0..3).for_each(|index| cluster.spawn(index));
-    cluster.wait_whole();
+    cluster.nodes.iter().for_each(wait_ready_or_without_room);
     let mut client = client_of(&cluster[1], database);
     for (keys, is_there) in [(&acked, true), (&not_done, false)] {
         for index in keys.iter().rev().step_by(1 + keys.len() / 200) {
@@ -154,6 +170,7 @@ fn restart_and_empty(
     assert_eq!(client.ask(&["EXISTS", &first]).unwrap().integer(), Some(0));
     assert_eq!(flush_all(&cluster[1], database), Reply::ok());
     cluster.nodes.iter().for_each(|node| wait_for_room(node, database));
+    cluster.wait_whole();
 }
 
 fn folder_bytes(folder: &Path) -> u64 {
