@@ -33,7 +33,7 @@ pub enum AdminCall {
 /// A change of the function libraries.
 #[derive(Debug)]
 pub struct LibraryRequest {
-    /// What is asked.
+    /// The subcommand.
     pub command: LibraryCommand,
     /// Its client sends it to each master. So it succeeds if it is done already.
     pub may_be_repeated: bool,

@@ -2,7 +2,7 @@
 //!
 //! A state compiles a library at the first call of one of its functions, and keeps it by its hash. The library's local
 //! variables last from call to call. But a call can be cut short anywhere, and then runs again. So after such a call the
-//! library's code is run anew, and no function finds a variable half set.
+//! library is reloaded, and no function sees partly initialized variables.
 
 use super::{CALL_FUNCTION, LOAD_LIBRARY, Limits, MACHINE, push_list, with_machine};
 use crate::command::script::commands::Commands;
