@@ -29,16 +29,8 @@ fn topology_of(member_count: u16) -> Topology {
         since: Epoch(1),
         ..PartitionState::default()
     };
-    Topology {
-        lineage: 1,
-        epoch: Epoch(1),
-        next_member: member_count,
-        members: ids().map(|id| Member::new(id, id.to_string(), id.0.into())).collect(),
-        former: Vec::new(),
-        partitions: claim.owners.into_iter().map(partition).collect(),
-        keyspaces: Keyspace::with_strong(vec![KEYSPACE]),
-        users: Vec::new(),
-    }
+    let members = ids().map(|id| Member::new(id, id.to_string(), id.0.into())).collect();
+    Topology::new(1, members, claim.owners.into_iter().map(partition).collect(), vec![KEYSPACE])
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -51,14 +43,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         partition.0, owners[0], owners[1], owners[2]
     );
 
-    let view = View {
-        topology: Arc::new(topology),
-        me: owners[1],
-        liveness: vec![(owners[0], Liveness::Down)],
-        unreachable: Vec::new(),
-        clocks_ahead: Vec::new(),
-        returns: 0,
-    };
+    let mut view = View::new(Arc::new(topology), owners[1]);
+    view.liveness.push((owners[0], Liveness::Down));
     let mut plan =
         Plan::new(&view, partition, KEYSPACE.w, Purpose::Write, Sabotage::NONE).ok_or("no plan")?;
     let mut verdicts = Vec::new();

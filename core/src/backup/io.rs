@@ -6,7 +6,7 @@
 use super::protocol::{Answer, Query};
 use crate::base::{KeyspaceId, PartitionId, VecMap};
 use crate::data::BackedUp;
-use crate::ring::{Extension, Topology};
+use crate::ring::Topology;
 use alloc::{boxed::Box, collections::VecDeque, string::String, vec::Vec};
 use bytes::Bytes;
 
@@ -58,8 +58,6 @@ pub struct Header {
     pub began_ms: u64,
     /// The newest topology. Keyspaces that are created later are left out of the backup.
     pub topology: Topology,
-    /// The part of its extension that a backup keeps.
-    pub extension: Extension,
 }
 
 /// One key in a backup, or some elements of large collections: see [`BackedUp`].

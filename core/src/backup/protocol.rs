@@ -99,16 +99,9 @@ pub struct Survey {
     pub now_ms: u64,
     /// Where it has hints.
     pub hinted: Vec<BackupRange>,
-    /// The newest topology that it knows.
+    /// The newest topology that it knows. Only what a backup keeps of it travels: its base, the single and the sharded
+    /// keyspaces, the settings and the libraries.
     pub topology: Topology,
-    /// See [`crate::ring::Extension::single`].
-    pub single: u16,
-    /// A bit for each keyspace that [was single](crate::ring::Extension::was_single).
-    pub spread: u16,
-    /// The settings of that topology.
-    pub settings: Settings,
-    /// Its function libraries.
-    pub libraries: Arc<Libraries>,
     /// Partitions that may lack acknowledged writes.
     pub at_risk: Vec<PartitionId>,
     /// Members that have lost their data, while that loss is not accepted.
@@ -178,13 +171,14 @@ impl Survey {
             w.u16(range.partition.0);
             w.u16(range.hints_for.map_or(0, |target| target.0));
         }
-        self.topology.encode(w.0);
-        // A released command refuses the longer answer. It would call its backup complete.
-        let has_tail = self.spread != 0 || !self.libraries.all().is_empty();
-        let has_settings = self.settings != Settings::default() || has_tail;
+        self.topology.encode_base(w.0);
+        let Topology { single, ref settings, ref libraries, .. } = self.topology;
+        let spread = self.topology.spread & !single;
+        let has_tail = spread != 0 || !libraries.all().is_empty();
+        let has_settings = *settings != Settings::default() || has_tail;
         let has_lists = has_settings || !self.at_risk.is_empty() || !self.lost.is_empty();
-        if self.single != 0 || has_lists {
-            w.u16(self.single);
+        if single != 0 || has_lists {
+            w.u16(single);
         }
         if has_lists {
             w.varint(self.at_risk.len() as u64);
@@ -193,13 +187,13 @@ impl Survey {
             self.lost.iter().for_each(|member| w.u16(member.0));
         }
         if has_tail {
-            self.settings.encode_whole(w);
-            w.u16(self.spread);
+            settings.encode_whole(w);
+            w.u16(spread);
         } else if has_settings {
-            self.settings.encode(w);
+            settings.encode(w);
         }
-        if !self.libraries.all().is_empty() {
-            self.libraries.encode(w);
+        if !libraries.all().is_empty() {
+            libraries.encode(w);
         }
     }
 
@@ -223,7 +217,8 @@ impl Survey {
         let settings = if r.remaining() > 0 { Settings::decode(r)? } else { Settings::default() };
         let spread = if r.remaining() > 0 { r.u16()? } else { 0 };
         let libraries = if r.remaining() > 0 { Arc::new(Libraries::decode(r)?) } else { Arc::default() };
-        Ok(Survey { store, now_ms, hinted, topology, single, spread, settings, libraries, at_risk, lost })
+        let topology = Topology { single, spread, settings, libraries, ..topology };
+        Ok(Survey { store, now_ms, hinted, topology, at_risk, lost })
     }
 }
 

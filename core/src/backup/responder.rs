@@ -5,7 +5,7 @@ use crate::base::{MemberId, Micros, PartitionId, ShardIndex};
 use crate::control::Loss;
 use crate::data::{BackupKey, BackupRange, BackupSource, JournalRead, Refusal, Shard};
 use crate::lsm::{self, Scan, ScanPage};
-use crate::ring::{ClusterView, Folder};
+use crate::ring::{Folder, View};
 use alloc::{boxed::Box, string::String, string::ToString, vec::Vec};
 use bytes::Bytes;
 
@@ -118,10 +118,6 @@ impl Responder {
             now_ms: self.config.now_ms,
             hinted: Vec::new(),
             topology: (*view.topology).clone(),
-            single: view.extension.single,
-            spread: view.extension.spread & !view.extension.single,
-            settings: view.extension.settings.clone(),
-            libraries: view.extension.libraries.clone(),
             at_risk: source.at_risk().map_err(refused)?,
             lost: lost_members(&view),
         });
@@ -208,7 +204,7 @@ impl Responder {
 }
 
 /// Returns the members that have lost their data, if that loss waits for an operator.
-fn lost_members(view: &ClusterView) -> Vec<MemberId> {
+fn lost_members(view: &View) -> Vec<MemberId> {
     if !Loss::of(view).is_open {
         return Vec::new();
     }

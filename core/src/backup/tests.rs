@@ -13,16 +13,8 @@ fn topology() -> Topology {
     let state =
         PartitionState { owners: (0..3).map(MemberId).collect(), since: Epoch(1), ..Default::default() };
     let available = Keyspace { id: KeyspaceId(0), mode: Mode::Available, ..Keyspace::strong(3) };
-    Topology {
-        lineage: 7,
-        epoch: Epoch(1),
-        next_member: 5,
-        members: (0..5).map(|id| Member::new(MemberId(id), id.to_string(), id.into())).collect(),
-        former: Vec::new(),
-        users: Vec::new(),
-        partitions: vec![state],
-        keyspaces: Keyspace::with_strong(vec![available]),
-    }
+    let members = (0..5).map(|id| Member::new(MemberId(id), id.to_string(), id.into())).collect();
+    Topology::new(7, members, vec![state], vec![available])
 }
 
 /// A write at that time; a deletion if there is no value.
@@ -59,13 +51,9 @@ impl Scripted {
         let range = BackupRange { partition: PartitionId(0), hints_for: Some(MemberId(0)) };
         Ok(Survey {
             store,
-            spread: 0,
             now_ms: 0,
             hinted: Vec::from_iter((store == 3).then_some(range)),
             topology,
-            single: 0,
-            settings: Default::default(),
-            libraries: Default::default(),
             at_risk: Vec::new(),
             lost: self.lost.to_vec(),
         })

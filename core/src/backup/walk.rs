@@ -6,10 +6,10 @@ use super::io::{Entry, Failure, Header, Output, Outputs, Progress, Record, Summa
 use super::journal::{Halt, JournalReader};
 use super::overlay::{Merge, Merged};
 use super::pages::Pages;
-use super::protocol::{Answer, Cursor, Survey};
+use super::protocol::{Answer, Cursor};
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId, ShardIndex, VecMap, VecSet};
 use crate::data::{BackupKey, JournalBackup, JournalId};
-use crate::ring::{Extension, Keyspace};
+use crate::ring::Topology;
 use crate::version::Hlc;
 use alloc::{boxed::Box, format, string::String, vec::Vec};
 
@@ -32,10 +32,8 @@ impl From<Failure> for Stop {
 pub struct Walk {
     pub cluster: Cluster,
     began_ms: u64,
-    /// The keyspaces as they were at the beginning.
-    keyspaces: Vec<Keyspace>,
-    /// Where their keys lay then.
-    extension: Extension,
+    /// The topology at the beginning: it has the keyspaces to read, and says where their keys lay.
+    topology: Topology,
     change_bytes_max: usize,
     summary: Summary,
     /// For each group of partitions: the latest time through which it is known to be garbage-collected.
@@ -66,19 +64,14 @@ impl Walk {
     /// Begins the backup, or fails at once if too many members are missing.
     pub fn begin(cluster: Cluster, change_bytes_max: usize, out: &mut Outputs) -> Result<Walk, Failure> {
         let (began_ms, topology) = (cluster.now_ms, cluster.newest.topology.clone());
-        let keyspaces = topology.keyspaces.clone();
         for partition in (0..topology.partition_count()).map(PartitionId) {
-            cluster.check_enough(&keyspaces, partition).map_err(Failure::Unavailable)?;
+            cluster.check_enough(&topology.keyspaces, partition).map_err(Failure::Unavailable)?;
         }
-        let Survey { single, spread, ref settings, ref libraries, .. } = *cluster.newest;
-        let (settings, libraries) = (settings.clone(), libraries.clone());
-        let extension = Extension { single, spread, settings, libraries, ..Extension::default() };
-        out.push_back(Output::Begin(Box::new(Header { began_ms, topology, extension: extension.clone() })));
+        out.push_back(Output::Begin(Box::new(Header { began_ms, topology: topology.clone() })));
         Ok(Walk {
             cluster,
             began_ms,
-            keyspaces,
-            extension,
+            topology,
             change_bytes_max,
             summary: Summary::default(),
             collected_through: Default::default(),
@@ -154,7 +147,7 @@ impl Walk {
     /// Checks rule 1 for the pages that were just read, and adds the missing members to the summary.
     fn check_missing(&mut self) -> Result<(), Stop> {
         let (cluster, partition) = (&self.cluster, self.partition);
-        let is_enough = cluster.check_enough(&self.keyspaces, partition).map_err(Stop::Retry)?;
+        let is_enough = cluster.check_enough(&self.topology.keyspaces, partition).map_err(Stop::Retry)?;
         if (!is_enough || cluster.newest.at_risk.contains(&partition)) && !self.is_at_risk() {
             self.summary.at_risk.push(partition);
         }
@@ -191,7 +184,7 @@ impl Walk {
         let (keys, next) = pages.into_keys();
         for (BackupKey { keyspace, key, .. }, copies) in keys {
             // A keyspace with a journal may still have registers that were imported and are not deleted yet.
-            let settings = self.keyspaces.iter().find(|known| known.id == keyspace);
+            let settings = self.topology.keyspaces.iter().find(|known| known.id == keyspace);
             let Some(settings) = settings.filter(|_| !self.journals.contains_key(&keyspace)) else {
                 continue;
             };
@@ -212,8 +205,8 @@ impl Walk {
             return self.ask_for_pages(out);
         }
         let has_keys = |id: &KeyspaceId| {
-            self.keyspaces.iter().any(|known| known.id == *id)
-                && !self.extension.is_hidden(*id, self.partition)
+            self.topology.keyspaces.iter().any(|known| known.id == *id)
+                && !self.topology.is_hidden(*id, self.partition)
         };
         self.unread = self.journals.keys().rev().copied().filter(has_keys).collect();
         self.next_journal(now, out)

@@ -14,8 +14,8 @@
 //! | n | n | n + 2 | n + 1 | n + 1 | | |
 //!
 //! Format 1 brings shorter records of the log (`lsm/frame.rs`), keys of strong keyspaces (`data/store/record.rs`), and what a
-//! topology says of members that leave, zones and keyspaces (`ring/topology`). Format 2 brings the extension of a
-//! topology (`ring/extension.rs`), the record of a folder's starts (`control/recovery/starts.rs`), annotations in the log
+//! topology says of members that leave, zones and keyspaces (`ring/topology`). Format 2 brings the protocol and
+//! the risks in a topology (`ring/topology/v5.rs`), the record of a folder's starts (`control/recovery/starts.rs`), annotations in the log
 //! (`lsm/annotations.rs`), checkpoints (`data/store/checkpoint.rs`) and journals (`data/store/journal.rs`, `value/layout.rs`).
 //! Format 3 keeps out the builds of peer protocols 1 to 4. It brings trees and chunks (`value/commands/tree.rs`, `chunks.rs`), and
 //! references in the log (`lsm/batch.rs`). Formats 4 and 5 keep out the builds without peer protocols 6 and 7, so a member

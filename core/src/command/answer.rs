@@ -4,7 +4,7 @@
 use crate::base::{KeyspaceId, to_hex};
 use crate::command::reply::{Protocol, Replies, double_text};
 use crate::data::{Named, ReadReply, Refusal, Reply};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use crate::value::{Call, Item, Kind, OVERSIZED, Response, Watch};
 use crate::version::{Cell, Sibling, encode_context};
 use alloc::sync::Arc;
@@ -72,7 +72,7 @@ pub struct Moment {
 }
 
 /// The message of a refusal. It calls a member by its name, because member numbers are internal.
-pub fn refusal_message(refusal: &Refusal, view: Option<&ClusterView>) -> String {
+pub fn refusal_message(refusal: &Refusal, view: Option<&View>) -> String {
     let member = refusal.whose_clock().and_then(|id| view?.topology.member(id));
     match member {
         Some(member) => Named(refusal, &member.name).to_string(),
@@ -81,7 +81,7 @@ pub fn refusal_message(refusal: &Refusal, view: Option<&ClusterView>) -> String 
 }
 
 /// Says why nothing was done, or that nobody knows.
-pub fn refuse(refusal: &Refusal, view: Option<&ClusterView>, out: &mut Replies<'_>) {
+pub fn refuse(refusal: &Refusal, view: Option<&View>, out: &mut Replies<'_>) {
     let is_retried = out.is_for_cluster_client && matches!(refusal, Refusal::NoQuorum { .. });
     out.error(if is_retried { "CLUSTERDOWN" } else { refusal.code() }, &refusal_message(refusal, view));
 }
@@ -217,7 +217,7 @@ impl Answer {
     }
     /// Appends the answer.
     #[inline]
-    pub fn encode(&self, reply: &Reply, moment: Moment, view: Option<&ClusterView>, out: &mut Replies<'_>) {
+    pub fn encode(&self, reply: &Reply, moment: Moment, view: Option<&View>, out: &mut Replies<'_>) {
         match (self, reply) {
             (Answer::Value, Reply::Read(read)) if read.kind == Kind::String => {
                 match read.winner(moment.now_ms).and_then(Sibling::value) {
@@ -230,7 +230,7 @@ impl Answer {
         }
     }
     #[inline(never)]
-    fn encode_other(&self, reply: &Reply, moment: Moment, view: Option<&ClusterView>, out: &mut Replies<'_>) {
+    fn encode_other(&self, reply: &Reply, moment: Moment, view: Option<&View>, out: &mut Replies<'_>) {
         match (self, reply) {
             (Answer::Response, _) if let Some(response) = reply.response() => encode(response, out),
             (Answer::Read(call), Reply::Read(read)) => encode(&run_on(call, read, moment), out),

@@ -10,7 +10,7 @@
 use super::error::{CommandError, err, no_member};
 use super::scope::Scope;
 use crate::base::{BTreeMap, BTreeSet, KeyspaceId, MemberId, Slot};
-use crate::ring::{ClusterView, SlotMap};
+use crate::ring::{SlotMap, View};
 use alloc::{borrow::Cow, format, sync::Arc};
 
 /// In the words of Redis, which some clients look for.
@@ -62,9 +62,9 @@ pub struct ClusterClient {
 }
 
 /// Returns the map by which a cluster client of that keyspace is served, or why it can use no keys.
-pub fn slot_map_of(view: Option<&ClusterView>, keyspace: KeyspaceId) -> Result<&SlotMap, CommandError> {
+pub fn slot_map_of(view: Option<&View>, keyspace: KeyspaceId) -> Result<&SlotMap, CommandError> {
     let map = view.and_then(|view| view.slot_map.as_deref()).ok_or_else(no_member)?;
-    if Scope::of(view, keyspace) != Scope::Slot || view.is_some_and(|view| view.extension.is_single(keyspace))
+    if Scope::of(view, keyspace) != Scope::Slot || view.is_some_and(|view| view.topology.is_single(keyspace))
     {
         return Err(err(
             "not done: this port is for clients of Redis Cluster, and needs a database 0 that is strong and sharded, as in a \
@@ -148,11 +148,11 @@ mod tests {
 
     /// The maps of member 1: while member 0 is the master of `SLOT`, and while that is down.
     fn maps() -> [SlotMap; 2] {
-        let mut view = ClusterView::plain(fixture::view(3, 3));
-        view.view.me = MemberId(1);
-        Arc::make_mut(&mut view.extension).cluster_ports = [(MemberId(0), "other:1".into())].into();
+        let mut view = fixture::view(3, 3);
+        view.me = MemberId(1);
+        Arc::make_mut(&mut view.topology).cluster_ports = [(MemberId(0), "other:1".into())].into();
         let foreign = SlotMap::new(&view, "own:1", None, 0);
-        view.view.liveness = [(MemberId(0), Liveness::Down)].into();
+        view.liveness = [(MemberId(0), Liveness::Down)].into();
         [foreign, SlotMap::new(&view, "own:1", None, 0)]
     }
 

@@ -13,7 +13,7 @@ use super::route::Route;
 use super::scope::{Caller, Scope};
 use super::task::{Fallback, Flush, OneStep, RandomWalk, ScanWalk, SlotKeys, Task, TaskKind, Walk};
 use crate::base::{KeyspaceId, PartitionId, Slot};
-use crate::ring::{ClusterView, SLOT_COUNT, SlotMap, partition_of, source_of};
+use crate::ring::{SLOT_COUNT, SlotMap, View, partition_of, source_of};
 use crate::value::{Call, Cause, Definition, Kind, place_of};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -41,14 +41,14 @@ pub enum AllKeys {
 }
 
 /// The keyspace that `SELECT` names.
-pub fn select(word: &[u8], caller: Caller, view: Option<&ClusterView>) -> Result<KeyspaceId, CommandError> {
+pub fn select(word: &[u8], caller: Caller, view: Option<&View>) -> Result<KeyspaceId, CommandError> {
     let id = u8::try_from(integer(word)?).ok().map(KeyspaceId);
     if caller.is_cluster_client && id != Some(caller.keyspace) {
         return Err(err("SELECT is not allowed in cluster mode"));
     }
     // Without a view any is taken. After a refusal, a client that goes on would write to database 0.
     id.filter(|id| view.is_none_or(|view| view.topology.keyspace(*id).is_some())).ok_or_else(|| {
-        if view.is_some_and(|view| view.extension.settings.standalone) {
+        if view.is_some_and(|view| view.topology.settings.standalone) {
             return err("DB index is out of range");
         }
         NO_DATABASE.0
@@ -75,12 +75,12 @@ pub fn route_all_keys(
     command: AllKeys,
     args: Args<'_>,
     caller: Caller,
-    view: Option<&ClusterView>,
+    view: Option<&View>,
 ) -> Result<Route, CommandError> {
     let keyspace = caller.keyspace;
     let map = caller.is_cluster_client.then(|| slot_map_of(view, keyspace)).transpose()?;
     let view = view.ok_or_else(no_member)?;
-    let (partitions, is_atomic) = (|| partitions_of(view, keyspace, map), view.extension.is_atomic(keyspace));
+    let (partitions, is_atomic) = (|| partitions_of(view, keyspace, map), view.topology.is_atomic(keyspace));
     let (walk, call) = match command {
         AllKeys::Scan => (scan(args, view, keyspace, map)?, None),
         AllKeys::DbSize => {
@@ -110,10 +110,10 @@ pub fn route_all_keys(
 }
 
 /// The partitions in which a keyspace can have keys. With a map, only those of which this node is the master.
-fn partitions_of(view: &ClusterView, keyspace: KeyspaceId, map: Option<&SlotMap>) -> Vec<u16> {
+fn partitions_of(view: &View, keyspace: KeyspaceId, map: Option<&SlotMap>) -> Vec<u16> {
     match map {
         Some(map) => map.own().iter().map(|partition| partition.0).collect(),
-        None if view.extension.is_single(keyspace) => [source_of(keyspace).0].into(),
+        None if view.topology.is_single(keyspace) => [source_of(keyspace).0].into(),
         None => view.partitions_of(keyspace).map(|partition| partition.0).collect(),
     }
 }
@@ -121,7 +121,7 @@ fn partitions_of(view: &ClusterView, keyspace: KeyspaceId, map: Option<&SlotMap>
 /// Empties one keyspace, or all.
 fn flush(
     args: Args<'_>,
-    view: &ClusterView,
+    view: &View,
     only: Option<KeyspaceId>,
     map: Option<&SlotMap>,
 ) -> Result<Box<Task>, CommandError> {
@@ -130,7 +130,7 @@ fn flush(
         return Err(syntax());
     }
     let difference = |command| Some(difference::of_all_keys(Cause::AllKeys, command));
-    if let Some(keyspace) = only.filter(|keyspace| view.extension.is_atomic(*keyspace)) {
+    if let Some(keyspace) = only.filter(|keyspace| view.topology.is_atomic(*keyspace)) {
         let walks = alloc::vec![(keyspace, Walk::with_expired([source_of(keyspace).0]))];
         let walk = Fallback::if_sharded(|| Some(Task::boxed(TaskKind::Flush(Flush::new(Vec::new(), walks)))));
         let step = Task::of_step(OneStep::of(Call::of(".flush", &[]).into())).or_else(walk);
@@ -139,7 +139,7 @@ fn flush(
     let (mut steps, mut walks) = (Vec::new(), Vec::new());
     let all = view.topology.keyspaces.iter().rev().map(|it| it.id).filter(|_| only.is_none());
     for keyspace in all.chain(only) {
-        match view.extension.is_atomic(keyspace) {
+        match view.topology.is_atomic(keyspace) {
             true => steps.push(keyspace),
             false => walks.push((keyspace, Walk::with_expired(partitions_of(view, keyspace, map)))),
         }
@@ -151,7 +151,7 @@ fn flush(
 
 fn scan(
     args: Args<'_>,
-    view: &ClusterView,
+    view: &View,
     keyspace: KeyspaceId,
     map: Option<&SlotMap>,
 ) -> Result<TaskKind, CommandError> {
@@ -209,7 +209,7 @@ fn slots_of_scan(
 /// Counts the keys of a slot, or lists as many as a further argument says. For a cluster client only its master has any.
 fn in_slot(
     args: Args<'_>,
-    view: &ClusterView,
+    view: &View,
     keyspace: KeyspaceId,
     map: Option<&SlotMap>,
 ) -> Result<TaskKind, CommandError> {
@@ -220,7 +220,7 @@ fn in_slot(
         Some(..0) => return Err(invalid()),
         count => count.map(|count| usize::try_from(count).unwrap_or(usize::MAX)),
     };
-    let partition = view.extension.holder_of(keyspace, partition_of(slot, view.topology.partition_count()));
+    let partition = view.topology.holder_of(keyspace, partition_of(slot, view.topology.partition_count()));
     let walk = Walk::new(map.is_none_or(|map| map.is_own(partition)).then_some(partition.0));
     Ok(TaskKind::SlotKeys(SlotKeys::new(walk, slot, wanted)))
 }

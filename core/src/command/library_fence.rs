@@ -9,11 +9,11 @@
 
 use crate::base::{KeyspaceId, MemberId, Order, PartitionId};
 use crate::data::Op;
-use crate::ring::{ClusterView, Mode, PartitionState, partition_of_key};
+use crate::ring::{Mode, PartitionState, View, partition_of_key};
 use crate::value::{Call, Transaction};
 use alloc::{boxed::Box, format, string::String, vec, vec::Vec};
 
-fn strong_keyspaces(view: &ClusterView) -> impl Iterator<Item = KeyspaceId> {
+fn strong_keyspaces(view: &View) -> impl Iterator<Item = KeyspaceId> {
     view.topology.keyspaces.iter().filter(|it| it.mode == Mode::Strong).map(|it| it.id)
 }
 
@@ -26,7 +26,7 @@ fn request(command: &str, key: &str) -> Op {
     Op::Run(Box::new(Transaction::of([Call::of(command, &[key.as_bytes()]).into()])))
 }
 
-fn has_majority(view: &ClusterView, partition: PartitionId) -> bool {
+fn has_majority(view: &View, partition: PartitionId) -> bool {
     view.partition(partition).is_some_and(|PartitionState { owners, .. }| {
         owners.iter().filter(|owner| view.is_usable(**owner)).count() > owners.len() / 2
     })
@@ -34,7 +34,7 @@ fn has_majority(view: &ClusterView, partition: PartitionId) -> bool {
 
 /// Returns a read with its keyspace. A journal answers it only once this node has adopted every change of the libraries
 /// that was acknowledged before.
-pub fn probe(view: &ClusterView) -> Option<(KeyspaceId, Op)> {
+pub fn probe(view: &View) -> Option<(KeyspaceId, Op)> {
     /// So many keys are tried for a journal whose owners are up.
     const TRY_COUNT: usize = 16;
     let keyspace = strong_keyspaces(view).next()?;
@@ -44,12 +44,12 @@ pub fn probe(view: &ClusterView) -> Option<(KeyspaceId, Op)> {
 }
 
 /// Whether each journal has a majority of its owners up. Otherwise a change could not be acknowledged.
-pub fn can_hold(view: &ClusterView) -> bool {
+pub fn can_hold(view: &View) -> bool {
     strong_keyspaces(view).all(|id| view.partitions_of(id).all(|partition| has_majority(view, partition)))
 }
 
 /// Returns a barrier for each journal that one of the `lagging` members may lead, by keyspace.
-pub fn barriers(view: &ClusterView, lagging: &[MemberId]) -> Vec<(KeyspaceId, Vec<Op>)> {
+pub fn barriers(view: &View, lagging: &[MemberId]) -> Vec<(KeyspaceId, Vec<Op>)> {
     let keys = key_of_each_partition(view.topology.partition_count());
     let is_lagging =
         |state: &PartitionState| state.owners.iter().chain(&state.next).any(|it| lagging.contains(it));
@@ -75,20 +75,21 @@ fn key_of_each_partition(count: u16) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ring::{Extension, Keyspace, PARTITION_COUNT_MAX, fixture};
+    use crate::ring::{Keyspace, PARTITION_COUNT_MAX, fixture};
     use alloc::sync::Arc;
 
-    fn barred(view: &ClusterView, lagging: &[MemberId]) -> Vec<PartitionId> {
+    fn barred(view: &View, lagging: &[MemberId]) -> Vec<PartitionId> {
         let [(keyspace, ops)] = &barriers(view, lagging)[..] else { panic!("one keyspace is strong") };
         ops.iter().map(|op| view.partition_of(*keyspace, op.key().unwrap())).collect()
     }
 
     #[test]
     fn each_journal_of_a_lagging_owner_gets_one_barrier() {
-        let (mut view, lagging) = (ClusterView::plain(fixture::view(5, 3)), MemberId(4));
+        let (mut view, lagging) = (fixture::view(5, 3), MemberId(4));
         for (single, spread) in [(0, 0), (1, 0), (0, 1)] {
             let [single, spread] = [single, spread].map(|bit| bit << Keyspace::STRONG.0);
-            view.extension = Arc::new(Extension { single, spread, ..Extension::default() });
+            let topology = Arc::make_mut(&mut view.topology);
+            (topology.single, topology.spread) = (single, spread);
             let mut journals: Vec<_> = view.partitions_of(Keyspace::STRONG).collect();
             let all: Vec<_> = view.topology.members.iter().map(|member| member.id).collect();
             assert_eq!(barred(&view, &all), journals);

@@ -4,7 +4,7 @@ use super::error::CommandError;
 use super::mode_advice::{CROSS_SLOT, NEEDS_STRONG};
 use super::reply::Protocol;
 use crate::base::KeyspaceId;
-use crate::ring::{ClusterView, Keyspace, Mode, is_of_slot};
+use crate::ring::{Keyspace, Mode, View, is_of_slot};
 
 /// What routing needs to know of the connection that has sent a command.
 #[derive(Debug, Clone, Copy)]
@@ -42,11 +42,11 @@ pub enum Scope {
 impl Scope {
     /// That of a keyspace. A node without a view assumes the usual keyspaces.
     #[inline]
-    pub fn of(view: Option<&ClusterView>, id: KeyspaceId) -> Scope {
+    pub fn of(view: Option<&View>, id: KeyspaceId) -> Scope {
         match view {
             None if id == Keyspace::STRONG => Scope::Slot,
             Some(view) if view.topology.keyspace(id).is_some_and(|it| it.mode == Mode::Strong) => {
-                if view.extension.is_atomic(id) { Scope::Keyspace } else { Scope::Slot }
+                if view.topology.is_atomic(id) { Scope::Keyspace } else { Scope::Slot }
             }
             _ => Scope::Nothing,
         }

@@ -15,7 +15,7 @@ use super::verb::Verb;
 use super::wait::{self, LastWrite};
 use crate::base::KeyspaceId;
 use crate::data::Op;
-use crate::ring::{ClusterView, is_of_slot, slot_of};
+use crate::ring::{View, is_of_slot, slot_of};
 use crate::value::Call;
 use alloc::{boxed::Box, sync::Arc};
 use bytes::Bytes;
@@ -53,7 +53,7 @@ pub struct Session {
 impl Session {
     /// Describes the client to the code that routes its commands.
     #[inline]
-    pub fn caller(&self, client: u64, view: Option<&ClusterView>, now_ms: u64) -> Caller {
+    pub fn caller(&self, client: u64, view: Option<&View>, now_ms: u64) -> Caller {
         let (keyspace, protocol) = (self.keyspace, self.protocol);
         let is_cluster_client = self.cluster.is_some();
         Caller { client, keyspace, scope: Scope::of(view, keyspace), protocol, now_ms, is_cluster_client }
@@ -72,7 +72,7 @@ impl Session {
         &mut self,
         (verb, args): (Verb, Args<'k>),
         mut keys: impl Iterator<Item = &'k [u8]>,
-        view: Option<&ClusterView>,
+        view: Option<&View>,
     ) -> Result<(), CommandError> {
         let Some(cluster) = &mut self.cluster else { return Ok(()) };
         // A drained node cannot deliver messages to other members. It redirects `PUBLISH` and scripts without keys by
@@ -93,7 +93,7 @@ impl Session {
 
     /// [`Session::admit`] for a command on one key outside a transaction. After `false` the driver has to ask that.
     #[inline]
-    pub fn admit_plain(&mut self, key: &[u8], view: Option<&ClusterView>) -> bool {
+    pub fn admit_plain(&mut self, key: &[u8], view: Option<&View>) -> bool {
         let Some(cluster) = &mut self.cluster else { return true };
         let slot = slot_of(key);
         slot_map_of(view, self.keyspace)
@@ -102,7 +102,7 @@ impl Session {
 
     /// Whether its blocking command has to end with [`Interruption::Drained`](super::Interruption::Drained). The driver
     /// asks after each change of the view.
-    pub fn redirects_waiters(&self, view: Option<&ClusterView>) -> bool {
+    pub fn redirects_waiters(&self, view: Option<&View>) -> bool {
         self.cluster.is_some() && slot_map_of(view, self.keyspace).is_ok_and(|map| map.is_drained())
     }
 
@@ -110,11 +110,7 @@ impl Session {
     ///
     /// A node that was drained meanwhile redirects a cluster client. After a `WATCH` it answers as if a key
     /// had changed, because the client would repeat the transaction without its watch.
-    pub fn exec(
-        &mut self,
-        view: Option<&ClusterView>,
-        out: &mut Replies<'_>,
-    ) -> Result<Option<Exec>, CommandError> {
+    pub fn exec(&mut self, view: Option<&View>, out: &mut Replies<'_>) -> Result<Option<Exec>, CommandError> {
         let (slot, is_watching) =
             (self.multi.slot().filter(|_| !self.multi.is_broken()), self.multi.is_watching());
         let exec = self.multi.exec()?;
@@ -137,7 +133,7 @@ impl Session {
         &mut self,
         (verb, args): (Verb, Args<'_>),
         caller: Caller,
-        view: Option<&ClusterView>,
+        view: Option<&View>,
         random: u64,
         out: &mut Replies<'_>,
     ) -> Result<Option<Route>, CommandError> {

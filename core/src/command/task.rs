@@ -27,7 +27,7 @@ use crate::base::{KeyspaceId, PartitionId};
 use crate::command::publication::Publication;
 use crate::command::reply::Replies;
 use crate::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
-use crate::ring::{ClusterView, targets_of};
+use crate::ring::{View, targets_of};
 use crate::value::{Command, Difference, Kind, Transaction};
 use crate::version::Sibling;
 use alloc::{boxed::Box, format, string::ToString, vec, vec::Vec};
@@ -594,7 +594,7 @@ impl Task {
         self.outstanding == 0 && self.wanted_room().is_none()
     }
     /// Appends the answer.
-    pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
+    pub fn encode(&self, view: Option<&View>, out: &mut Replies<'_>) {
         if let Some(refusal) = self.refusal.as_ref().filter(|_| !matches!(self.kind, TaskKind::Rename(_))) {
             if self.has_written && !refusal.is_in_doubt() {
                 let why = refusal_message(refusal, view);

@@ -3,9 +3,7 @@
 
 use crate::base::{Epoch, KeyspaceId, Micros, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::{
-    Durability, Extension, Keyspace, Member, Mode, PartitionState, Placement, Settings, Topology,
-};
+use crate::ring::{Durability, Keyspace, Member, Mode, PartitionState, Placement, Settings, Topology};
 use crate::version::Resolve;
 use alloc::{string::String, vec, vec::Vec};
 
@@ -51,22 +49,9 @@ pub struct Birth {
 }
 
 impl Birth {
-    /// What goes with the first topology, whose founder speaks up to that peer protocol.
-    pub fn extension(self, protocol: u16) -> Extension {
-        let first_strong = if self.mode == Mode::Strong { KeyspaceId(0) } else { Keyspace::STRONG };
-        Extension {
-            protocol,
-            single: if self.is_standalone { u16::MAX } else { u16::from(self.is_single) << first_strong.0 },
-            settings: Settings {
-                standalone: self.is_standalone,
-                placement: self.placement,
-                ..Settings::default()
-            },
-            ..Extension::default()
-        }
-    }
-    /// The first topology of a cluster of these members, which are numbered from 0. The first one owns everything.
-    pub fn topology(self, members: Vec<Member>) -> Topology {
+    /// The first topology of a cluster of these members, which are numbered from 0 and speak up to that peer protocol.
+    /// The first one owns everything.
+    pub fn topology(self, members: Vec<Member>, protocol: u16) -> Topology {
         let owners = members.iter().take(1).map(|member| member.id).collect();
         let partition = PartitionState { owners, since: Epoch(1), ..PartitionState::default() };
         let Birth { lineage, n, resolve, durability, mode, .. } = self;
@@ -75,15 +60,17 @@ impl Birth {
             Mode::Strong => (n / 2 + 1, n / 2 + 1),
         };
         let keyspace = |number| Keyspace { id: KeyspaceId(number), n, r, w, resolve, durability, mode };
+        let keyspaces = (0..self.keyspaces.max(1)).map(keyspace).collect();
+        let first_strong = if mode == Mode::Strong { KeyspaceId(0) } else { Keyspace::STRONG };
         Topology {
-            lineage,
-            epoch: Epoch(1),
-            next_member: members.len() as u16,
-            members,
-            former: Vec::new(),
-            partitions: vec![partition; usize::from(self.partitions)],
-            keyspaces: Keyspace::with_strong((0..self.keyspaces.max(1)).map(keyspace).collect()),
-            users: Vec::new(),
+            protocol,
+            single: if self.is_standalone { u16::MAX } else { u16::from(self.is_single) << first_strong.0 },
+            settings: Settings {
+                standalone: self.is_standalone,
+                placement: self.placement,
+                ..Settings::default()
+            },
+            ..Topology::new(lineage, members, vec![partition; usize::from(self.partitions)], keyspaces)
         }
     }
 }

@@ -28,7 +28,7 @@ use crate::message::{Ballot, ControlMessage, Expected, Header, Introduction, Joi
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Step};
 use crate::ring::{
-    Conflict, ConflictKind, Extension, Folder, Member, PartitionState, Report, Topology, Transition, fence,
+    Conflict, ConflictKind, Folder, Member, PartitionState, Report, Topology, Transition, fence,
 };
 use alloc::{boxed::Box, format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -94,7 +94,7 @@ impl Control {
             None => admission::Vote::Open,
             Some(_) => admission::Vote::Given,
         };
-        let here = (&*current.topology, &*current.extension, current.me);
+        let here = (&*current.topology, current.me);
         let answer = self.admission.on_join(now, request.clone(), here, vote, is_down);
         self.schedule.look_again(now);
         match answer {
@@ -146,7 +146,7 @@ impl Control {
         if call.is_newly_unreached {
             self.out.notice(Notice::JoinerUnreached { name: name.clone(), peer: peer.clone() });
         }
-        let wants_zone = self.current.as_ref().is_some_and(|it| it.extension.allows_protocol_7());
+        let wants_zone = self.current.as_ref().is_some_and(|it| it.topology.allows_protocol_7());
         let reply_to = self.config.peer.clone();
         self.write_to(peer.clone(), ControlMessage::Who { nonce: call.nonce, reply_to, wants_zone });
     }
@@ -262,7 +262,7 @@ impl Control {
 
     /// An operator accepts the loss of data, if there is any to accept.
     pub(super) fn accept_loss(&mut self, now: Micros) {
-        let is_at_risk = self.current.as_ref().is_some_and(|current| !current.extension.at_risk.is_empty());
+        let is_at_risk = self.current.as_ref().is_some_and(|current| !current.topology.at_risk.is_empty());
         if is_at_risk || !self.put_back.requested(now).is_empty() {
             self.accepted_loss.note(now, (), |_, _| true);
             self.schedule.look_again(now);
@@ -271,10 +271,10 @@ impl Control {
 
     /// A shard has found a forked journal. It says so until the partition is at risk.
     pub(super) fn on_forked(&mut self, now: Micros, partition: PartitionId, since: Epoch) {
-        let Some(Current { topology, extension, .. }) = &self.current else { return };
+        let Some(Current { topology, .. }) = &self.current else { return };
         if topology.partition(partition).is_some_and(|state| state.since == since)
-            && !extension.is_at_risk(partition)
-            && !extension.is_forked(partition)
+            && !topology.is_at_risk(partition)
+            && !topology.is_forked(partition)
             && let Err(at) = self.forked.binary_search(&partition)
         {
             self.forked.insert(at, partition);
@@ -337,13 +337,13 @@ impl Control {
             self.settings.requested(now).into_iter().map(|(_, setting)| setting).collect();
         // At other addresses this node may be a copy of the member, whose own port must stay.
         let port = Setting::ClusterPort(current.me, self.config.listen_cluster.clone());
-        settings.extend(Some(port).filter(|port| port.is_open(&current.extension) && !self.has_moved()));
+        settings.extend(Some(port).filter(|port| port.is_open(&current.topology) && !self.has_moved()));
         let room = self.room.request(current);
         self.sharding.keep(|(epoch, _)| *epoch == current.topology.epoch);
         let mut sharding: Vec<_> =
             self.sharding.requested(now).into_iter().map(|(_, request)| request).collect();
 
-        sharding.extend(self.pause_timer.request(now, &current.extension));
+        sharding.extend(self.pause_timer.request(now, &current.topology));
         let requests = Requests {
             joins: &self.admission.granted(now, &current.topology),
             departures: &departures,
@@ -358,7 +358,6 @@ impl Control {
             dead_newcomers: self.joins.dead(),
             caught_up: &self.learners.caught_up(now),
             long_down: &self.detector.suspicions().down_for(now, GIVEN_UP_AFTER),
-            extension: &current.extension,
             redundant: self.away.redundant(),
             inheritance: self.inheritance.as_ref(),
             put_back: &self.put_back.requested(now),
@@ -392,7 +391,7 @@ impl Control {
                 && requests.settings.is_empty()
                 && requests.sharding.is_empty()
                 && requests.put_back.is_empty());
-            let is_copying = requests.extension.sharding.is_some_and(|it| it.stage.attempt().is_some());
+            let is_copying = topology.sharding.is_some_and(|it| it.stage.attempt().is_some());
             // No other member knows of a change of users or of a stage, a lack of room, a comparison, a refill, an
             // inheritance or a fork, so this node does not wait for its turn.
             let is_own = !requests.users.is_empty()
@@ -433,7 +432,7 @@ impl Control {
         // If the attempt fails, there is still something to decide.
         self.schedule.look_again_at(now + LOOK_AFTER_ATTEMPT);
         let (me, epoch) = (current.me, current.topology.epoch);
-        let voters = current.extension.voters_of(&current.topology);
+        let voters = current.topology.voters();
         ask(epoch, self.proposer.start(now, me, Electorate::new(voters)), &mut self.out);
     }
 
@@ -472,9 +471,9 @@ impl Control {
     }
 
     fn own_value(&mut self, now: Micros) -> Option<Bytes> {
-        let (next, mut extension) = self.with_requests(now, evolution::evolve)??;
-        extension.ancestors = self.current.as_ref()?.ancestry.continued(self.wall.as_millis());
-        Some(encoded(&next, &extension))
+        let mut next = self.with_requests(now, evolution::evolve)??;
+        next.ancestors = self.current.as_ref()?.ancestry.continued(self.wall.as_millis());
+        Some(encoded(&next))
     }
 
     // --- voting ---
@@ -487,7 +486,7 @@ impl Control {
         } else if epoch > current.topology.epoch {
             self.fetcher.want(epoch, from);
         }
-        let voters = current.extension.voters_of(&current.topology);
+        let voters = current.topology.voters();
         // An old copy has forgotten promises. Of two voters, the other one has taken part in every vote.
         let is_trusted = self.folder.put_back().is_none()
             || voters.len() == 2
@@ -513,7 +512,7 @@ impl Control {
         let follows = |next: &Topology, current: &Current| {
             next.lineage == current.topology.lineage && next.epoch.0 == current.topology.epoch.0 + 1
         };
-        let Some((next, _)) = decoded(&proposal.value) else { return };
+        let Some(next) = decoded(&proposal.value) else { return };
         if self.current.as_ref().is_some_and(|current| follows(&next, current)) {
             self.proposer.on_round(proposal.ballot.round);
             self.acceptor.on_accept(now, from, proposal, &mut self.durable, &mut self.out);
@@ -534,19 +533,18 @@ impl Control {
 
     /// Learns a decided topology from its bytes.
     pub(super) fn on_topology(&mut self, bytes: &Bytes) {
-        if let Some((topology, extension)) = decoded(bytes) {
-            self.learn(topology, extension);
+        if let Some(topology) = decoded(bytes) {
+            self.learn(topology);
         }
     }
 
-    pub(super) fn learn(&mut self, topology: Topology, extension: Extension) {
-        let bytes = encoded(&topology, &extension);
+    pub(super) fn learn(&mut self, topology: Topology) {
+        let bytes = encoded(&topology);
         let newest = self.learned.as_ref().map(|learned| (&learned.topology, &learned.bytes));
         let newest = newest.or(self.current.as_ref().map(|current| (&current.topology, &current.bytes)));
         let follows = |(newest, own): (&Arc<Topology>, &Bytes)| match topology.lineage == newest.lineage {
             true => {
-                let is_forked =
-                    ancestry(&topology, &extension, &bytes).contradicts(newest.epoch, hash_of(own));
+                let is_forked = ancestry(&topology, &bytes).contradicts(newest.epoch, hash_of(own));
                 // A second cluster must not refill its old copies: they show which branch is the original.
                 topology.epoch > newest.epoch
                     && self.conflict_verdict() != Some(Folder::SecondCluster)
@@ -555,7 +553,7 @@ impl Control {
             // Only the members that `kvorum recover` has kept change over.
             false => {
                 number_in(&self.config, &topology).is_ok()
-                    && is_succeeded_by(self.current.as_ref(), newest, (&topology, &extension))
+                    && is_succeeded_by(self.current.as_ref(), newest, &topology)
             }
         };
         if !newest.is_none_or(follows) {
@@ -591,8 +589,8 @@ impl Control {
             self.durable.keep(SLOT_FORMER_TOPOLOGY, former.bytes.clone());
         }
         let version = self.durable.keep(SLOT_TOPOLOGY, bytes.clone());
-        let (topology, extension) = (Arc::new(topology), Arc::new(extension));
-        self.learned = Some(Learned { topology, extension, bytes, me, version });
+
+        self.learned = Some(Learned { topology: Arc::new(topology), bytes, me, version });
         self.arrivals.on_learned(self.now);
     }
 
@@ -610,23 +608,21 @@ impl Control {
         if !has_handed_over {
             return self.refuse(explain_call_off(self.current.as_ref(), reason));
         }
-        let mut bytes = Vec::new();
-        topology.encode(&mut bytes);
-        self.durable.keep(SLOT_TOPOLOGY, bytes.into());
+        self.durable.keep(SLOT_TOPOLOGY, encoded(topology));
         self.refused = Some(reason);
         self.out.notice(Notice::Left);
     }
 
     /// A topology is durable: it is in force here from now on.
     pub(super) fn adopt(&mut self, now: Micros, learned: Learned) {
-        let Learned { topology, extension, bytes, me, .. } = learned;
+        let Learned { topology, bytes, me, .. } = learned;
         self.arrivals.on_stored();
         let before = self.current.take();
         let is_refilling = |topology: &Topology| topology.member(me).is_some_and(|member| member.refilling);
         let (is_away, is_void) =
             topology.member(me).map_or((false, false), |member| (member.away, member.void > Epoch(0)));
         let was_refilling = before.as_ref().is_some_and(|before| is_refilling(&before.topology));
-        let ancestry = ancestry(&topology, &extension, &bytes);
+        let ancestry = ancestry(&topology, &bytes);
         self.out.trace.set_node(u32::from(me.0));
         let ([e0, e1], [h0, h1]) = (split(topology.epoch.0), split(ancestry.hash));
         self.out.event(now, Kind::TopologyAdopted, &[e0, e1, h0, h1]);
@@ -653,16 +649,15 @@ impl Control {
         self.conflicts.end(|conflict| conflict.kind == ConflictKind::Replacement);
         self.forked.clear();
         self.learners = Learners::default();
-        self.inheritance.take_if(|inheritance| !inheritance.is_open(&extension));
-        let at_risk_before = before.as_ref().map_or(0, |before| before.extension.at_risk.len());
-        match extension.at_risk.len() {
+        self.inheritance.take_if(|inheritance| !inheritance.is_open(&topology));
+        let at_risk_before = before.as_ref().map_or(0, |before| before.topology.at_risk.len());
+        match topology.at_risk.len() {
             count if count > at_risk_before => self.out.notice(Notice::AtRisk(count as u32)),
             0 if at_risk_before > 0 => self.out.notice(Notice::LossAccepted),
             _ => {}
         }
-        let is_put_back = extension.put_back.iter().any(|noted| noted.member == me);
-        let is_put_back =
-            is_put_back && (extension.is_put_back(&topology, me) || self.folder.put_back().is_some());
+        let is_put_back = topology.put_back.iter().any(|noted| noted.member == me);
+        let is_put_back = is_put_back && (topology.is_put_back(me) || self.folder.put_back().is_some());
         if is_refilling(&topology) && !was_refilling && !is_put_back {
             self.out.notice(match () {
                 () if is_away => Notice::WasAway,
@@ -672,12 +667,12 @@ impl Control {
                 () => Notice::StoreLost,
             });
         }
-        if before.as_ref().is_some_and(|before| before.extension.protocol < extension.protocol) {
-            self.out.notice(Notice::ProtocolRaised(extension.protocol));
+        if before.as_ref().is_some_and(|before| before.topology.protocol < topology.protocol) {
+            self.out.notice(Notice::ProtocolRaised(topology.protocol));
             self.admission.on_protocol_raised(&topology);
         }
-        self.gate.follow(now, &topology, &extension, me);
-        self.pause_timer.follow(now, &extension);
+        self.gate.follow(now, &topology, me);
+        self.pause_timer.follow(now, &topology);
         self.detector.follow(&topology, me);
         self.acceptor.follow(topology.epoch);
         self.proposer.reset();
@@ -690,14 +685,14 @@ impl Control {
             topology.member(assignment.member).is_some() && !assignment.is_done(&topology)
         });
         let is_fenced = before.as_ref().is_some_and(|it| it.topology.epoch < fence::epoch(&topology));
-        self.keyspaces.keep(|request| !is_fenced && !request.is_done(&topology, &extension));
+        self.keyspaces.keep(|request| !is_fenced && !request.is_done(&topology));
         self.users.keep(|request| request.is_open(&topology));
         self.put_back.keep(|(member, start)| {
-            topology.member(*member).is_some() && !extension.knows_put_back(*member, *start)
+            topology.member(*member).is_some() && !topology.knows_put_back(*member, *start)
         });
-        let is_open = !extension.at_risk.is_empty() || !self.put_back.requested(now).is_empty();
+        let is_open = !topology.at_risk.is_empty() || !self.put_back.requested(now).is_empty();
         self.accepted_loss.keep(|()| is_open);
-        self.folder.follow(now, &topology, &extension, me);
+        self.folder.follow(now, &topology, me);
         if before.is_some() {
             self.folder.on_written();
             if !is_open {
@@ -707,7 +702,7 @@ impl Control {
         self.join_at = None;
         self.schedule = Schedule::default();
         self.schedule.look_again(now);
-        let current = Current { topology, extension, bytes, ancestry, me };
+        let current = Current { topology, bytes, ancestry, me };
         self.room.follow(before.as_ref(), &current);
         self.current = Some(current);
     }
@@ -872,7 +867,7 @@ impl Control {
     fn meet_foreign(&mut self, own: &Current, other: &Introduction) -> Option<ConflictKind> {
         let member = own.topology.member_named(&other.name);
         if member.is_some_and(|member| member.store == other.store)
-            && !own.extension.former_lineages.is_empty()
+            && !own.topology.former_lineages.is_empty()
         {
             self.welcome(other.peer.clone()); // `kvorum recover` has kept it.
         }
@@ -881,7 +876,7 @@ impl Control {
 
     /// Notes that a member, which may be this node, runs on an old copy of its folder.
     pub(super) fn on_put_back(&mut self, now: Micros, member: MemberId, start: u64, misled: &[MemberId]) {
-        if self.current.as_ref().is_none_or(|current| current.extension.knows_put_back(member, start)) {
+        if self.current.as_ref().is_none_or(|current| current.topology.knows_put_back(member, start)) {
             return;
         }
         if !self.put_back.requested(now).contains(&(member, start)) {

@@ -60,7 +60,7 @@ pub enum Input {
     /// A shard of this node has written data.
     Written,
     /// The members have compared a group of partitions, as
-    /// [`comparison`](crate::ring::ClusterView::comparison) asked.
+    /// [`comparison`](crate::ring::View::comparison) asked.
     Compared {
         /// Of the request.
         number: u64,

@@ -65,8 +65,7 @@ use crate::base::{Bug, Epoch, Kept, MemberId, Micros, Now, Order, PartitionId, R
 use crate::message::{ControlMessage, Header, JoinRequest, Word};
 use crate::register::{Answer, Proposal, Proposer};
 use crate::ring::{
-    ClusterView, Disks, Folder, Liveness, Member, Report, ShardUse, ShardingRequest, SlotMap, Topology, View,
-    fence,
+    Disks, Folder, Liveness, Member, Report, ShardUse, ShardingRequest, SlotMap, Topology, View, fence,
 };
 use alloc::{format, string::String, sync::Arc, vec, vec::Vec};
 use bytes::Bytes;
@@ -148,7 +147,7 @@ pub struct Control {
     /// When a node that is no member asks again.
     join_at: Option<Micros>,
     schedule: Schedule,
-    view: Option<Arc<ClusterView>>,
+    view: Option<Arc<View>>,
     /// The latest time seen.
     now: Micros,
     /// What the wall clock showed then.
@@ -248,17 +247,14 @@ impl Control {
 
     /// Whether that topology is of a cluster that stands in for one Redis.
     pub fn is_standalone(kept: &Kept) -> Option<bool> {
-        let decided =
-            Topology::decode_extended(&mut Reader::new(kept[usize::from(SLOT_TOPOLOGY)].as_deref()?));
-        decided.ok().map(|(_, extension)| extension.settings.standalone)
+        Control::topology_kept(kept).map(|topology| topology.settings.standalone)
     }
 
     /// Builds the durable state of a member of format 1 with that topology. The simulator begins upgrades
     /// with it.
     pub fn keeping(topology: &Topology) -> Kept {
-        let (mut kept, mut bytes) = (Kept::default(), Vec::new());
-        topology.encode(&mut bytes);
-        kept[usize::from(SLOT_TOPOLOGY)] = Some(bytes.into());
+        let mut kept = Kept::default();
+        kept[usize::from(SLOT_TOPOLOGY)] = Some(encoded(topology));
         kept
     }
 
@@ -273,16 +269,11 @@ impl Control {
         recovery::founding::found(kept, store, lineage, keep)
     }
 
-    /// Computes the durable state of the first node of a cluster that is restored from a backup. `old` and
-    /// `extension` are those of the backup, and `store` is the number of the new data folder.
+    /// Computes the durable state of the first node of a cluster that is restored from a backup. `old` is
+    /// the topology of the backup, and `store` is the number of the new data folder.
     #[cfg(feature = "std")]
-    pub fn restored(
-        old: Topology,
-        extension: crate::ring::Extension,
-        store: u64,
-        lineage: u64,
-    ) -> Result<Kept, crate::ring::TopologyError> {
-        recovery::restored::first_state(old, extension, store, lineage)
+    pub fn restored(old: Topology, store: u64, lineage: u64) -> Result<Kept, crate::ring::TopologyError> {
+        recovery::restored::first_state(old, store, lineage)
     }
 
     /// Fills in this node's name and addresses if `kept` holds a restored topology, and says whether it does.
@@ -305,13 +296,12 @@ impl Control {
             self.proposer.on_round(self.acceptor.promised().round);
         }
         if let Some(bytes) = slot(SLOT_TOPOLOGY) {
-            let mut r = Reader::new(bytes);
-            let decided = Topology::decode_extended(&mut r);
-            let (topology, extension) = decided.map_err(|error| damaged("topology", error))?;
+            let topology =
+                Topology::decode(&mut Reader::new(bytes)).map_err(|error| damaged("topology", error))?;
             let me = number_in(&self.config, &topology)?;
-            let bytes = encoded(&topology, &extension);
-            let (topology, extension) = (Arc::new(topology), Arc::new(extension));
-            self.adopt(self.now, Learned { topology, extension, bytes, me, version: 0 });
+            let bytes = encoded(&topology);
+
+            self.adopt(self.now, Learned { topology: Arc::new(topology), bytes, me, version: 0 });
         }
         Ok(())
     }
@@ -326,10 +316,9 @@ impl Control {
             Start::Bootstrap(birth) => {
                 let zone = self.config.zone.clone();
                 let founder = Member { zone, ..self.config.join_request().member(MemberId(0)) };
-                let topology = birth.topology(vec![founder]);
-                let extension = birth.extension(self.config.newest_protocol);
+                let topology = birth.topology(vec![founder], self.config.newest_protocol);
                 match topology.check() {
-                    Ok(()) => self.learn(topology, extension),
+                    Ok(()) => self.learn(topology),
                     Err(error) => self.refuse(format!("a cluster cannot be born like this: {error}")),
                 }
             }
@@ -426,7 +415,7 @@ impl Control {
     }
 
     /// The latest view published; `None` before the node is a member.
-    pub fn view(&self) -> Option<&Arc<ClusterView>> {
+    pub fn view(&self) -> Option<&Arc<View>> {
         self.view.as_ref()
     }
 
@@ -453,10 +442,9 @@ impl Control {
             health_score: self.detector.health(),
             members: members.collect(),
             joining: self.admission.names().map(String::from).collect(),
-            voters: self.current.as_ref().map_or_else(Vec::new, |it| it.extension.voters_of(&it.topology)),
+            voters: self.current.as_ref().map_or_else(Vec::new, |it| it.topology.voters()),
             protocol_waits_for: self.gate.awaited().collect(),
-            moving_count: self.current.as_ref().map_or(0, |it| it.extension.moving_count(&it.topology))
-                as u32,
+            moving_count: self.current.as_ref().map_or(0, |it| it.topology.moving_count()) as u32,
             releasing_count: partitions().filter(|state| !state.releasing.is_empty()).count() as u32,
             refused: self.refused.clone(),
         }
@@ -800,16 +788,13 @@ impl Control {
         unreachable.dedup();
         let (topology, me, returns) = (current.topology.clone(), current.me, self.detector.returns());
         let is_starting = self.inheritance.is_some() || self.folder.awaits_switch();
-        let mut view = ClusterView {
-            view: View {
-                topology,
-                me,
-                liveness,
-                unreachable,
-                clocks_ahead: self.detector.clocks().too_far_ahead(),
-                returns,
-            },
-            extension: current.extension.clone(),
+        let mut view = View {
+            topology,
+            me,
+            liveness,
+            unreachable,
+            clocks_ahead: self.detector.clocks().too_far_ahead(),
+            returns,
             clocks: self.detector.clocks().offsets_ms().collect(),
             round_trips: self.detector.round_trips().of_far_members().collect(),
             folder: match (self.conflict_verdict(), self.folder.state()) {
@@ -830,9 +815,9 @@ impl Control {
         };
         let now = self.time(now);
         if !view.clocks_ahead.is_empty() && view.own_clock_error_ms(now).is_some() {
-            view.view.clocks_ahead.clear(); // It is this node's clock that is behind.
+            view.clocks_ahead.clear(); // It is this node's clock that is behind.
         }
-        // Shared topologies and extensions are compared by their addresses.
+        // Shared topologies are compared by their addresses.
         if self.view.as_deref() != Some(&view) {
             if let Some(address) = &self.config.listen_cluster {
                 let map = SlotMap::new(&view, address, view.slot_map.as_deref(), self.config.entropy);
@@ -846,13 +831,13 @@ impl Control {
         }
     }
 
-    /// See [`ClusterView::lagging`]. A member leaves only when all others have adopted its last moves, so after that
+    /// See [`View::lagging`]. A member leaves only when all others have adopted its last moves, so after that
     /// none lags.
     fn lagging(&self, current: &Current) -> Vec<(MemberId, Epoch)> {
         if self.config.listen_cluster.is_none() || self.refused.is_some() {
             return Vec::new();
         }
-        let others = current.extension.cluster_ports.iter().filter(|(id, _)| *id != current.me);
+        let others = current.topology.cluster_ports.iter().filter(|(id, _)| *id != current.me);
         let epochs = others.map(|(id, _)| (*id, self.detector.suspicions().epoch_of(*id)));
         epochs.filter(|(_, epoch)| *epoch < current.topology.epoch).collect()
     }

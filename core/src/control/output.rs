@@ -2,7 +2,7 @@
 
 use crate::base::{Epoch, MemberId};
 use crate::message::ControlMessage;
-use crate::ring::{ClusterView, Conflict};
+use crate::ring::{Conflict, View};
 use alloc::{string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -19,7 +19,7 @@ pub enum Destination {
 #[derive(Debug, Clone)]
 pub enum Output {
     /// From now on shards and drivers see the cluster like this.
-    View(Arc<ClusterView>),
+    View(Arc<View>),
     /// Send this; it may get lost.
     Send {
         /// To whom.

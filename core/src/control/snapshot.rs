@@ -108,7 +108,7 @@ impl MemberSnapshot {
             liveness: suspicions.liveness_of(now, id),
             is_unreachable: detector.is_unreachable(id),
             refilling: member.refilling,
-            joining: partition_count == 0 && !member.leaving && current.extension.is_gaining(topology, id),
+            joining: partition_count == 0 && !member.leaving && current.topology.is_gaining(id),
             incarnation: if is_me { detector.incarnation() } else { suspicions.incarnation_of(id) },
             epoch: if is_me { topology.epoch } else { suspicions.epoch_of(id) },
             heard_ms_ago: suspicions.heard_at(id).map(|at| now.since(at).as_millis()),

@@ -9,7 +9,7 @@ use super::client::{Op, Presence, Refusal, Request, RequestId, Since};
 use super::context::Context;
 use crate::base::{MemberId, Micros, Now, PartitionId};
 use crate::message::DataMessage;
-use crate::ring::{ClusterView, Folder};
+use crate::ring::{Folder, View};
 use crate::value::{Available, Call, Effect, Expiry};
 use crate::version::APART;
 use alloc::vec::Vec;
@@ -34,12 +34,12 @@ pub struct Gate {
 
 impl Gate {
     /// Follows a view. Returns whether the shard may act on it.
-    pub fn on_view(&mut self, now: Micros, view: &ClusterView) -> bool {
+    pub fn on_view(&mut self, now: Micros, view: &View) -> bool {
         let is_trusted = view.folder == Folder::Current;
         self.is_checking = view.folder == Folder::Unchecked;
         self.filters_peers = !is_trusted || !view.unchecked.is_empty();
         self.filters_requests =
-            !is_trusted || !view.extension.at_risk.is_empty() || !view.extension.merging.is_empty();
+            !is_trusted || !view.topology.at_risk.is_empty() || !view.topology.merging.is_empty();
         if !self.is_checking {
             self.parting.on_view(now, view);
         }

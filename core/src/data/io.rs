@@ -8,7 +8,7 @@ use super::relay::Relay;
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId, Sabotage, ShardIndex, VecMap};
 use crate::lsm;
 use crate::message::{DataMessage, OpId};
-use crate::ring::{ClusterView, Report, ShardUse, ShardingRequest};
+use crate::ring::{Report, ShardUse, ShardingRequest, View};
 use crate::storage::{Space, Storage};
 use crate::value::Difference;
 use crate::value::Transaction;
@@ -89,7 +89,7 @@ pub enum Input {
         message: DataMessage,
     },
     /// The cluster looks like this from now on.
-    View(Arc<ClusterView>),
+    View(Arc<View>),
     /// A log write ended.
     Log(lsm::LogDone),
     /// A log sync ended.

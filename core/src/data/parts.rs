@@ -16,7 +16,7 @@ use super::scan::Scans;
 use super::store::JournalId;
 use crate::base::{MemberId, Order, PartitionId};
 use crate::message::{DataMessage, OpId, RefusedWhy, WriteAnswer};
-use crate::ring::{ClusterView, fence};
+use crate::ring::{View, fence};
 use alloc::vec::Vec;
 
 const NEEDS_JOURNALS: Refusal = Refusal::TryAgain(
@@ -79,7 +79,7 @@ impl Parts {
                 self.scans.on_request(cx, client, &op, lacks_steps)
             }
             _ if cx.is_strong(client.keyspace) && !matches!(op, Op::Explain { .. }) => {
-                match cx.view().extension.is_in_force() {
+                match cx.view().topology.has_journals() {
                     true => self.journals.on_request(cx, client, op),
                     false => cx.refuse(client.id, NEEDS_JOURNALS),
                 }
@@ -153,14 +153,12 @@ impl Parts {
         }
     }
     /// The context has a new view in place of `old`.
-    pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+    pub fn on_view(&mut self, cx: &mut Context, old: Option<&View>) {
         if old.is_none_or(|old| old.topology.epoch != cx.epoch()) {
             let undisturbed = old.map(|old| fence::undisturbed(old, cx.view())).unwrap_or_default();
             self.repair.pass_fence(cx, &undisturbed);
             let new = cx.view();
-            let keeps_jobs = old.is_some_and(|old| {
-                !fence::changes_steps((&old.topology, &old.extension), (&new.topology, &new.extension))
-            });
+            let keeps_jobs = old.is_some_and(|old| !fence::changes_steps(&old.topology, &new.topology));
             self.journals.pass_fence(cx, &undisturbed, keeps_jobs);
             self.gc.advance_trusted_time(cx);
             self.repair.on_topology(cx, old);

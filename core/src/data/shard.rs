@@ -16,7 +16,7 @@ use super::timing::SILENT_AFTER;
 use crate::base::{Kept, KeyspaceId, MemberId, Micros, Now, PartitionId};
 use crate::lsm::{self, BlockCache};
 use crate::message::{DataMessage, JournalHistory};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use crate::storage::Storage;
 use alloc::{sync::Arc, vec::Vec};
 
@@ -241,7 +241,7 @@ impl Shard {
             self.parts.handle(&mut self.cx, from, partition, message);
         }
     }
-    fn on_view(&mut self, view: Arc<ClusterView>) {
+    fn on_view(&mut self, view: Arc<View>) {
         if !self.gate.on_view(self.cx.now().mono, &view) {
             return;
         }

@@ -10,7 +10,7 @@
 //! in both directions, carries a [`Hello`]; all others a [`super::PeerMessage`].
 
 use crate::base::{DecodeError, MemberId, Reader, Writer, checksum};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use alloc::{string::String, vec::Vec};
 use core::fmt;
 
@@ -31,8 +31,8 @@ impl Protocols {
     /// What the hello of a node says, whose build speaks up to `newest`. It leaves out the protocols that its
     /// cluster has left behind. A connection lasts only while this has one in [common](Protocols::common)
     /// with the other end's hello.
-    pub fn offered(newest: u16, view: Option<&ClusterView>) -> Protocols {
-        let decided = view.map_or(0, |view| view.extension.protocol);
+    pub fn offered(newest: u16, view: Option<&View>) -> Protocols {
+        let decided = view.map_or(0, |view| view.topology.protocol);
         Protocols { oldest: decided.max(Protocols::ALL.oldest).min(newest), newest }
     }
 

@@ -3,7 +3,7 @@
 use super::outage::has_quorum;
 use super::problems::is_silent;
 use crate::base::{KeyspaceId, MemberId, PartitionId};
-use crate::ring::{ClusterView, Keyspace, Liveness, SLOT_COUNT, View};
+use crate::ring::{Keyspace, Liveness, SLOT_COUNT, View};
 
 /// See the module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,17 +17,17 @@ pub struct Coverage {
 
 impl Coverage {
     /// Judges by a node's view. A node that is cut off can only suspect the others, so suspicions count.
-    pub fn of(view: &ClusterView) -> Coverage {
+    pub fn of(view: &View) -> Coverage {
         let members = view.topology.members.iter().map(|member| member.id);
         let unreachable = members.filter(|id| is_silent(view, *id) || !view.is_usable(*id)).collect();
-        let answering = View { unreachable, ..view.view.clone() };
+        let answering = View { unreachable, ..view.clone() };
         let is_live = |id: &MemberId| {
             view.liveness_of(*id) != Liveness::Down
                 && view.topology.member(*id).is_some_and(|it| !it.refilling)
         };
         let (keyspace, partition_count) = (KeyspaceId(0), view.topology.partition_count());
         let (mut served_count, mut has_owners) = (0, true);
-        for partition in (0..partition_count).map(|id| view.extension.holder_of(keyspace, PartitionId(id))) {
+        for partition in (0..partition_count).map(|id| view.topology.holder_of(keyspace, PartitionId(id))) {
             let has_owner = view.partition(partition).is_some_and(|state| state.owners.iter().any(is_live));
             has_owners &= has_owner;
             let is_served = |it: &Keyspace| has_quorum(view, &answering, partition, it.mode, it.r.min(it.w));
@@ -52,7 +52,7 @@ mod tests {
         let keyspace = &mut Arc::make_mut(&mut view.topology).keyspaces[0];
         (keyspace.mode, keyspace.r, keyspace.w) = (mode, quorum, quorum);
         view.liveness = (count - lost_count..count).map(|id| (MemberId(id), liveness)).collect();
-        let Coverage { served_count, is_ok } = Coverage::of(&ClusterView::plain(view));
+        let Coverage { served_count, is_ok } = Coverage::of(&view);
         (served_count / 256, is_ok)
     }
 
@@ -72,11 +72,11 @@ mod tests {
 
     #[test]
     fn the_former_partition_of_a_sharded_database_serves_no_slot() {
-        let mut view = ClusterView::plain(fixture::view(3, 3));
-        Arc::make_mut(&mut view.view.topology).partitions[0].owners = [MemberId(2)].into();
-        view.view.liveness = [(MemberId(2), Liveness::Down)].into_iter().collect();
+        let mut view = fixture::view(3, 3);
+        Arc::make_mut(&mut view.topology).partitions[0].owners = [MemberId(2)].into();
+        view.liveness = [(MemberId(2), Liveness::Down)].into_iter().collect();
         assert!(!Coverage::of(&view).is_ok);
-        Arc::make_mut(&mut view.extension).spread = 1;
+        Arc::make_mut(&mut view.topology).spread = 1;
         assert_eq!(Coverage::of(&view), Coverage { served_count: SLOT_COUNT, is_ok: true });
     }
 

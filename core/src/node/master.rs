@@ -4,7 +4,7 @@
 //! most members refuses writes that depend on the time. It stays ready, but is named only if no other node serves.
 
 use crate::base::{MemberId, Now};
-use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, wall_offset_ms};
+use crate::ring::{CLOCK_TOLERANCE_MS, View, wall_offset_ms};
 
 /// A member that serves clients, as far as this node knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub struct Candidate {
 /// looks like one server, so that all nodes name the same. Otherwise it is this node, which spreads the load.
 pub fn choose_master(
     now: Now,
-    view: &ClusterView,
+    view: &View,
     is_one_server: bool,
     candidates: impl IntoIterator<Item = Candidate>,
 ) -> Option<MemberId> {
@@ -32,7 +32,7 @@ pub fn choose_master(
 
 /// Whether the clock of a member disagrees with those of most members. This node judges the others by its own readings,
 /// because a node of the release before says that it serves whatever its clock shows.
-pub fn is_clock_off(now: Now, view: &ClusterView, member: MemberId) -> bool {
+pub fn is_clock_off(now: Now, view: &View, member: MemberId) -> bool {
     if member == view.me {
         return view.own_clock_error_ms(now).is_some();
     }
@@ -55,8 +55,8 @@ mod tests {
         let members = || (0..ahead_s.len() as u16).map(MemberId);
         let clock_ms = |member: MemberId| 1_000_000_000 + ahead_s[usize::from(member.0)] * 1_000;
         let named_by = |me: MemberId| {
-            let mut view = ClusterView::plain(fixture::view(ahead_s.len() as u16, 2));
-            view.view.me = me;
+            let mut view = fixture::view(ahead_s.len() as u16, 2);
+            view.me = me;
             view.clocks = members().filter(|id| *id != me).map(|id| (id, clock_ms(id))).collect();
             let now = Now { mono: Micros(0), wall: Micros::from_millis(clock_ms(me) as u64) };
             let all = members().map(|member| Candidate { member, is_sentinel: member.0 < sentinel_count });
@@ -78,9 +78,9 @@ mod tests {
 
     #[test]
     fn a_node_in_a_lead_zone_is_named_while_it_serves() {
-        let mut view = ClusterView::plain(crate::ring::fixture::view(3, 3));
-        Arc::make_mut(&mut view.view.topology).members[2].zone = "near".into();
-        Arc::make_mut(&mut view.extension).lead_zones = ["near".into()].into();
+        let mut view = crate::ring::fixture::view(3, 3);
+        Arc::make_mut(&mut view.topology).members[2].zone = "near".into();
+        Arc::make_mut(&mut view.topology).lead_zones = ["near".into()].into();
         let now = Now { mono: Micros(0), wall: Micros(0) };
         for is_one_server in [true, false] {
             let named = |count| {

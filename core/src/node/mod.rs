@@ -35,7 +35,7 @@ use crate::control::{self, Assignment, Control, Departure, Destination, Notice};
 use crate::data::{self, Reply, Request, RequestId, Shard, Standing, Work, WorkDone};
 use crate::lsm;
 use crate::message::{JournalPacket, PeerMessage};
-use crate::ring::{ClusterView, ShardingRequest};
+use crate::ring::{ShardingRequest, View};
 use crate::value::Difference;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -333,7 +333,7 @@ impl Node {
         names.join(", ")
     }
     /// The latest view; `None` before the node is a member.
-    pub fn view(&self) -> Option<&Arc<ClusterView>> {
+    pub fn view(&self) -> Option<&Arc<View>> {
         self.control.view()
     }
 

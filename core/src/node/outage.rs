@@ -2,7 +2,7 @@
 
 use crate::base::{KeyspaceId, MemberId, PartitionId, Sabotage};
 use crate::quorum::{Electorate, Plan, Purpose};
-use crate::ring::{ClusterView, Keyspace, Mode, View};
+use crate::ring::{Keyspace, Mode, View};
 use alloc::vec::Vec;
 
 /// What would not work without some members. That includes what does not work with them either.
@@ -20,16 +20,16 @@ pub struct Outage {
 
 impl Outage {
     /// Judges by the rules by which requests gather their quorums. A member that the view cannot use counts as missing too.
-    pub fn of(view: &ClusterView, is_missing: impl Fn(MemberId) -> bool) -> Outage {
+    pub fn of(view: &View, is_missing: impl Fn(MemberId) -> bool) -> Outage {
         let members = view.topology.members.iter().map(|member| member.id);
         let unreachable = members.filter(|id| is_missing(*id) || !view.is_usable(*id)).collect();
-        let answering = View { unreachable, ..view.view.clone() };
+        let answering = View { unreachable, ..view.clone() };
         let (mut partitions, mut keyspaces) = (Vec::new(), Vec::new());
         for (partition, state) in (0..).map(PartitionId).zip(&view.topology.partitions) {
             // Fallback nodes can form a quorum, but they have none of the keys.
             let has_owner = state.owners.iter().any(|owner| answering.is_usable(*owner));
             let is_refused = |it: &&Keyspace| {
-                !view.extension.is_hidden(it.id, partition)
+                !view.topology.is_hidden(it.id, partition)
                     && !(has_owner && has_quorum(view, &answering, partition, it.mode, it.r.max(it.w)))
             };
             let mut refusing = view.topology.keyspaces.iter().filter(is_refused).peekable();
@@ -59,15 +59,15 @@ impl Outage {
 /// Whether the members that are usable in `answering` can serve a request in a partition. One of an available keyspace needs
 /// `needed` votes.
 pub(super) fn has_quorum(
-    view: &ClusterView,
+    view: &View,
     answering: &View,
     partition: PartitionId,
     mode: Mode,
     needed: u8,
 ) -> bool {
     match mode {
-        _ if view.extension.is_merging(partition) => false,
-        Mode::Strong if view.extension.is_at_risk(partition) => false,
+        _ if view.topology.is_merging(partition) => false,
+        Mode::Strong if view.topology.is_at_risk(partition) => false,
         Mode::Strong => Electorate::of_journals(view, partition)
             .is_some_and(|owners| owners.is_decided(|owner| answering.is_usable(owner))),
         Mode::Available => Plan::new(answering, partition, needed, Purpose::Write, Sabotage::NONE)
@@ -81,22 +81,22 @@ mod tests {
     use crate::ring::fixture;
     use alloc::sync::Arc;
 
-    fn outage(view: &ClusterView, missing: &[u16]) -> Outage {
+    fn outage(view: &View, missing: &[u16]) -> Outage {
         Outage::of(view, |id| missing.contains(&id.0))
     }
 
-    fn with_keyspace(members: u16, change: impl FnOnce(Keyspace) -> Keyspace) -> ClusterView {
+    fn with_keyspace(members: u16, change: impl FnOnce(Keyspace) -> Keyspace) -> View {
         let mut view = fixture::view(members, 3);
         let topology = Arc::make_mut(&mut view.topology);
         topology.keyspaces = alloc::vec![change(topology.keyspaces[0].clone())];
-        ClusterView::plain(view)
+        view
     }
 
     #[test]
     fn a_refilling_owner_is_missing_without_being_named() {
         let mut view = with_keyspace(3, |_| Keyspace::strong(3));
         assert!(outage(&view, &[0]).is_harmless());
-        Arc::make_mut(&mut view.view.topology).members[1].refilling = true;
+        Arc::make_mut(&mut view.topology).members[1].refilling = true;
         assert_eq!(outage(&view, &[0]).partitions.len(), view.topology.partitions.len());
         assert!(outage(&view, &[1]).is_harmless());
     }

@@ -8,7 +8,7 @@ use crate::base::VecSet;
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::control;
 use crate::data::{Copies, HintCount, ShardPicture, readable};
-use crate::ring::{ClusterView, Liveness, Mode, View, slot_of};
+use crate::ring::{Liveness, Mode, View, slot_of};
 use crate::version::{Actor, Cell, Dot, Resolve};
 use alloc::format;
 use alloc::string::String;
@@ -278,12 +278,7 @@ impl Places {
 
 impl ClusterPicture {
     /// What one member knows of all. Sizes of others than itself are for their own pictures to fill in.
-    pub fn seen_by(
-        view: &ClusterView,
-        seen: &control::Snapshot,
-        places: &Places,
-        now: Micros,
-    ) -> ClusterPicture {
+    pub fn seen_by(view: &View, seen: &control::Snapshot, places: &Places, now: Micros) -> ClusterPicture {
         let keyspace = view.topology.keyspaces.first();
         let partitions = &view.topology.partitions;
         let moving = partitions.iter().enumerate().filter(|(_, state)| !state.next.is_empty());
@@ -294,7 +289,7 @@ impl ClusterPicture {
                 continue;
             };
             *node = NodeSummary::of(member, places, seen.members.len());
-            let (placement, count) = (view.extension.settings.placement, view.topology.partition_count());
+            let (placement, count) = (view.topology.settings.placement, view.topology.partition_count());
             node.tokens = placement.token_partitions(&member.name, count).iter().map(|it| it.0).collect();
         }
         ClusterPicture {
@@ -425,7 +420,7 @@ pub fn node_picture(
 
 /// One key, of the copies that nodes (by their places) said they hold.
 pub fn key_picture(
-    view: &ClusterView,
+    view: &View,
     places: &Places,
     (keyspace, key): (KeyspaceId, &[u8]),
     held: &[(u32, Copies)],

@@ -19,7 +19,7 @@ use crate::control::{CALL_OFF_SECONDS, Loss};
 use crate::data::{DiskReport, LargeCell, Standing};
 use crate::lsm::DiskState;
 use crate::quorum::{Electorate, Plan, Purpose};
-use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView, Disks, Folder, Liveness, Member, Mode, wall_offset_ms};
+use crate::ring::{CLOCK_TOLERANCE_MS, Disks, Folder, Liveness, Member, Mode, View, wall_offset_ms};
 use alloc::string::{String, ToString};
 use alloc::{format, sync::Arc, vec::Vec};
 use serde::Serialize;
@@ -305,16 +305,16 @@ pub struct Facts {
 }
 
 /// The `--mode` with which a cluster was created.
-pub fn mode_of(view: &ClusterView) -> &'static str {
+pub fn mode_of(view: &View) -> &'static str {
     match view.topology.keyspaces.first() {
-        _ if view.extension.settings.standalone => "redis",
+        _ if view.topology.settings.standalone => "redis",
         Some(first) if first.mode == Mode::Strong => "strong",
         _ => "available",
     }
 }
 
 /// The problems of a node, the critical ones first. `view` is `None` until the node is a member.
-pub fn problems(now: Now, view: Option<&ClusterView>, facts: &Facts) -> Vec<Problem> {
+pub fn problems(now: Now, view: Option<&View>, facts: &Facts) -> Vec<Problem> {
     let mut list = List(Vec::new());
     list.of_node(view, facts);
     match view {
@@ -371,7 +371,7 @@ impl List {
     fn warning(&mut self, code: Code, message: String, remedy: Remedy) {
         self.0.push(Problem::new(code, Severity::Warning, message, remedy));
     }
-    fn of_node(&mut self, view: Option<&ClusterView>, facts: &Facts) {
+    fn of_node(&mut self, view: Option<&View>, facts: &Facts) {
         let name = &facts.name;
         let waits_for_clock = facts.unconfirmed_seconds > SWEEP_SECONDS_MAX;
         let make_room = if waits_for_clock { Remedy::ConfirmClockOrMakeRoom } else { Remedy::MakeRoom };
@@ -388,7 +388,7 @@ impl List {
                     "the disk of {name} is full ({} MiB free): it refuses writes that add data",
                     free_bytes >> 20
                 ),
-                match view.is_some_and(|view| view.extension.is_gaining(&view.topology, view.me)) {
+                match view.is_some_and(|view| view.topology.is_gaining(view.me)) {
                     true => Remedy::MakeRoomOrDrain(name.clone()),
                     false => make_room,
                 },
@@ -427,7 +427,7 @@ impl List {
             _ => {}
         }
     }
-    fn of_links(&mut self, view: &ClusterView, facts: &Facts) {
+    fn of_links(&mut self, view: &View, facts: &Facts) {
         for (name, peer) in &view.unreached {
             let message = format!("{name} asks to join, and is not admitted until it answers at {peer}");
             self.warning(Code::Unreachable, message, Remedy::CheckAddress(name.clone()));
@@ -445,7 +445,7 @@ impl List {
             Remedy::CheckAddress(name.clone()),
         );
     }
-    fn of_versions(&mut self, view: &ClusterView, facts: &Facts) {
+    fn of_versions(&mut self, view: &View, facts: &Facts) {
         let older = names(view, |member| facts.older.contains(&member.id));
         self.critical(
             Code::OlderMember,
@@ -454,10 +454,10 @@ impl List {
         );
     }
 
-    fn of_protocol(&mut self, view: &ClusterView, facts: &Facts) {
+    fn of_protocol(&mut self, view: &View, facts: &Facts) {
         let refused = names(view, |member| facts.left_behind.contains(&member.id) && !member.is_given_up());
         if !refused.is_empty() {
-            let protocol = view.extension.protocol;
+            let protocol = view.topology.protocol;
             self.warning(
                 Code::OlderMember,
                 format!("an older kvorum runs on {refused}: it is refused without peer protocol {protocol}"),
@@ -466,7 +466,7 @@ impl List {
         }
     }
 
-    fn of_quorum(&mut self, view: &ClusterView) {
+    fn of_quorum(&mut self, view: &View) {
         let topology = &*view.topology;
         let voters = view.voters();
         let has_majority = |is_missing: &dyn Fn(MemberId) -> bool| {
@@ -508,8 +508,8 @@ impl List {
                 format!("{message}: no answer from {silent}"),
                 start_or_remove(view, |member| is_silent(member.id) && !member.is_given_up()),
             );
-        } else if !view.extension.merging.is_empty() {
-            let (count, all) = (view.extension.merging.len(), topology.partitions.len());
+        } else if !view.topology.merging.is_empty() {
+            let (count, all) = (view.topology.merging.len(), topology.partitions.len());
             let step = Remedy::StartOrMergeWithout(silent.clone());
             self.critical(
                 Code::NoQuorum,
@@ -528,7 +528,7 @@ impl List {
         }
     }
     /// A keyspace may need more than a majority of the owners.
-    fn of_keyspaces(&mut self, view: &ClusterView, silent: &str) {
+    fn of_keyspaces(&mut self, view: &View, silent: &str) {
         let topology = &*view.topology;
         for keyspace in topology.keyspaces.iter().filter(|keyspace| keyspace.mode == Mode::Available) {
             let (id, needed) = (keyspace.id.0, keyspace.r.max(keyspace.w));
@@ -547,12 +547,11 @@ impl List {
             }
         }
     }
-    fn of_folders(&mut self, view: &ClusterView) {
-        let (topology, extension) = (&*view.topology, &*view.extension);
+    fn of_folders(&mut self, view: &View) {
+        let topology = &*view.topology;
         let is_unnoted =
             |id| view.put_back.contains(&id) || (id == view.me && view.folder == Folder::PutBack);
-        let put_back =
-            names(view, |member| is_unnoted(member.id) || extension.is_put_back(topology, member.id));
+        let put_back = names(view, |member| is_unnoted(member.id) || topology.is_put_back(member.id));
         let loss = Loss::of(view);
         if !put_back.is_empty() {
             self.warning(
@@ -577,14 +576,14 @@ impl List {
             Remedy::AcceptLoss,
         );
     }
-    fn of_members(&mut self, view: &ClusterView, facts: &Facts) {
+    fn of_members(&mut self, view: &View, facts: &Facts) {
         let is_down = |member: &&Member| {
             view.liveness_of(member.id) == Liveness::Down
                 && !member.is_given_up()
                 && !facts.older.contains(&member.id)
         };
         for Member { id, name, .. } in view.topology.members.iter().filter(is_down) {
-            let message = match view.extension.newcomers.contains(id) {
+            let message = match view.topology.newcomers.contains(id) {
                 true => format!(
                     "{name} is down and owns nothing yet: its join is called off after {CALL_OFF_SECONDS} s, unless other members are missing or leaving"
                 ),
@@ -593,7 +592,7 @@ impl List {
             self.warning(Code::MemberDown, message, Remedy::StartOrRemove(name.clone()));
         }
     }
-    fn of_clocks(&mut self, now: Now, view: &ClusterView, own_name: &str) {
+    fn of_clocks(&mut self, now: Now, view: &View, own_name: &str) {
         let own_error_ms = view.own_clock_error_ms(now);
         if let Some(error_ms) = own_error_ms {
             self.critical(
@@ -623,7 +622,7 @@ impl List {
             }
         }
     }
-    fn of_removal(&mut self, now: Now, view: &ClusterView, facts: &Facts) {
+    fn of_removal(&mut self, now: Now, view: &View, facts: &Facts) {
         let stays = "deleted and expired data stays on the disks";
         if facts.stamps_ahead_seconds * 1_000 > CLOCK_TOLERANCE_MS && view.topology.members.len() > 1 {
             let ahead = duration(facts.stamps_ahead_seconds);
@@ -676,14 +675,14 @@ impl List {
     }
 
     /// Other founding flags that differ are only logged. This one decides which commands work.
-    fn of_mode(&mut self, view: &ClusterView, facts: &Facts) {
+    fn of_mode(&mut self, view: &View, facts: &Facts) {
         let (name, mode) = (&facts.name, mode_of(view));
         if let Some(given) = facts.given_mode.filter(|given| *given != mode) {
             let message =
                 format!("{name} ignores its --mode {given}: the cluster was created with --mode {mode}");
             self.warning(Code::ModeIgnored, message, Remedy::DropModeOrMove);
         }
-        if view.slot_map.is_some() && (mode == "available" || view.extension.is_single(KeyspaceId(0))) {
+        if view.slot_map.is_some() && (mode == "available" || view.topology.is_single(KeyspaceId(0))) {
             let message = format!(
                 "{name} serves no keys at its --listen-cluster: that needs a database 0 that is strong and sharded"
             );
@@ -694,14 +693,14 @@ impl List {
 }
 
 /// Whether this node cannot count on a member now. Suspicions count: the last node of three finds no second reporter.
-pub(super) fn is_silent(view: &ClusterView, member: MemberId) -> bool {
+pub(super) fn is_silent(view: &View, member: MemberId) -> bool {
     let is_put_back = view.put_back.contains(&member);
     let is_unreachable = view.unreachable.contains(&member) && !is_put_back;
     member != view.me && (view.liveness_of(member) != Liveness::Up || is_unreachable)
 }
 
 /// Members whose clocks differ from this node's by more than `by_ms`, and by how much they are ahead. None if this node's own clock is wrong.
-fn differing_clocks(now: Now, view: &ClusterView, by_ms: u64) -> impl Iterator<Item = (&Member, i64)> {
+fn differing_clocks(now: Now, view: &View, by_ms: u64) -> impl Iterator<Item = (&Member, i64)> {
     let clocks = if view.own_clock_error_ms(now).is_none() { &view.clocks[..] } else { &[] };
     clocks.iter().filter_map(move |(member, offset_ms)| {
         let ahead_ms = offset_ms - wall_offset_ms(now);
@@ -711,7 +710,7 @@ fn differing_clocks(now: Now, view: &ClusterView, by_ms: u64) -> impl Iterator<I
 }
 
 /// The advice for some members that do not answer. It names the member if there is only one.
-fn start_or_remove(view: &ClusterView, is_missing: impl Fn(&Member) -> bool) -> Remedy {
+fn start_or_remove(view: &View, is_missing: impl Fn(&Member) -> bool) -> Remedy {
     let mut missing = view.topology.members.iter().filter(|member| is_missing(member));
     match (missing.next(), missing.next()) {
         (Some(member), None) => Remedy::StartOrRemove(member.name.clone()),
@@ -720,7 +719,7 @@ fn start_or_remove(view: &ClusterView, is_missing: impl Fn(&Member) -> bool) -> 
 }
 
 /// The names of some members, separated by commas.
-fn names(view: &ClusterView, is_named: impl Fn(&Member) -> bool) -> String {
+fn names(view: &View, is_named: impl Fn(&Member) -> bool) -> String {
     let members = view.topology.members.iter().filter(|member| is_named(member));
     listed(&members.map(|member| member.name.as_str()).collect::<Vec<_>>())
 }

@@ -5,7 +5,7 @@
 //! if its catch-up is blocked on a member that it has not heard from since its own start.
 
 use crate::data::Standing;
-use crate::ring::{ClusterView, Folder};
+use crate::ring::{Folder, View};
 
 const REFILLING: &str = "refilling: its data was lost and is being copied from the other members; until then it \
                          does not count toward quorums";
@@ -25,8 +25,8 @@ pub struct Links {
 }
 
 /// Returns why a member is not ready, if it is not. `standing` is that of all its shards.
-pub fn why_unready(view: &ClusterView, links: Links, standing: &Standing) -> Option<&'static str> {
-    let (topology, extension) = (&*view.topology, &*view.extension);
+pub fn why_unready(view: &View, links: Links, standing: &Standing) -> Option<&'static str> {
+    let topology = &*view.topology;
     let has_unheard = !view.unchecked.is_empty();
     let awaits_unheard = has_unheard && !standing.is_receiving;
     let is_behind = standing.returns != Some(view.returns)
@@ -34,13 +34,10 @@ pub fn why_unready(view: &ClusterView, links: Links, standing: &Standing) -> Opt
         || (standing.is_blocked && !has_unheard);
     match why_unavailable(view, links) {
         // A replaced disk is another matter: a second one must not be replaced before it is refilled.
-        Some(REFILLING) if awaits_unheard && extension.has_asked_for_refill(topology, view.me) => None,
+        Some(REFILLING) if awaits_unheard && topology.has_asked_for_refill(view.me) => None,
         Some(why) => Some(why),
         None if links.has_older_members => None,
-        None if extension.newcomers.contains(&view.me)
-            && extension.is_gaining(topology, view.me)
-            && !awaits_unheard =>
-        {
+        None if topology.newcomers.contains(&view.me) && topology.is_gaining(view.me) && !awaits_unheard => {
             Some(JOINING)
         }
         None => is_behind.then_some(CATCHING_UP),
@@ -48,7 +45,7 @@ pub fn why_unready(view: &ClusterView, links: Links, standing: &Standing) -> Opt
 }
 
 /// Returns why clients should use another node, if they should. One that is only behind forwards their requests.
-pub fn why_unavailable(view: &ClusterView, links: Links) -> Option<&'static str> {
+pub fn why_unavailable(view: &View, links: Links) -> Option<&'static str> {
     match view.folder {
         Folder::Unchecked => return Some("starting: the other members are checking its data folder"),
         // A refill or a merge may need the older members, and a rolling update replaces those only while this node is ready.
@@ -58,7 +55,7 @@ pub fn why_unavailable(view: &ClusterView, links: Links) -> Option<&'static str>
             return Some("its data folder is an old copy: see `kvorum status`");
         }
         // While a member is missing the merge cannot end, and a start script may wait for this node before it starts that one.
-        Folder::Current if !view.extension.merging.is_empty() && view.missing().next().is_none() => {
+        Folder::Current if !view.topology.merging.is_empty() && view.missing().next().is_none() => {
             return Some("merging the partitions from all members");
         }
         Folder::Current => {}
@@ -84,7 +81,7 @@ mod tests {
     use crate::ring::fixture;
 
     fn verdict(has_unheard: bool, standing: Standing) -> Option<&'static str> {
-        let mut view = ClusterView::plain(fixture::view(3, 3));
+        let mut view = fixture::view(3, 3);
         view.unchecked.extend(has_unheard.then_some(MemberId(2)));
         assert_eq!(why_unavailable(&view, Links::default()), None, "a node that is behind serves");
         why_unready(&view, Links::default(), &standing)

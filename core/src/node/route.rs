@@ -5,7 +5,7 @@ use crate::base::{MemberId, PartitionId, ShardIndex};
 use crate::control::{self, Destination, Notice};
 use crate::data::{self, Op, Request, ToControl};
 use crate::message::{ControlMessage, DataMessage};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use alloc::sync::Arc;
 
 /// Hands a peer's message to its shard, on a node with `shard_count` shards. A bundle is taken apart if it is for
@@ -30,7 +30,7 @@ pub fn deliver(
 }
 
 /// The shard that takes a request. Before the topology is known any shard will do: it refuses.
-pub fn shard_of(request: &Request, view: Option<&ClusterView>, shard_count: u8) -> ShardIndex {
+pub fn shard_of(request: &Request, view: Option<&View>, shard_count: u8) -> ShardIndex {
     let partition = match (&request.op, view) {
         (_, None) => PartitionId(0),
         (Op::Scan { partition, .. } | Op::Count { partition }, _) => *partition,
@@ -43,7 +43,7 @@ pub fn shard_of(request: &Request, view: Option<&ClusterView>, shard_count: u8) 
 #[derive(Debug, Clone)]
 pub enum Wanted {
     /// From now on every shard and every link sees the cluster like this.
-    View(Arc<ClusterView>),
+    View(Arc<View>),
     /// For one shard.
     Shard(ShardIndex, data::Input),
     /// For another node.

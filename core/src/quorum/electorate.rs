@@ -2,7 +2,7 @@
 //! well.
 
 use crate::base::{MemberId, Members, PartitionId};
-use crate::ring::{ClusterView, View};
+use crate::ring::View;
 
 /// The voters of a register.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,9 +44,9 @@ impl Electorate {
 
     /// Those who decide the steps of a partition's journals. `None` if the view has no such partition.
     #[doc(hidden)]
-    pub fn of_journals(view: &ClusterView, partition: PartitionId) -> Option<Electorate> {
+    pub fn of_journals(view: &View, partition: PartitionId) -> Option<Electorate> {
         let mut electorate = Electorate::of_partition(view, partition)?;
-        electorate.is_learning = view.extension.is_learning && !electorate.next.is_empty();
+        electorate.is_learning = view.topology.is_learning && !electorate.next.is_empty();
         Some(electorate)
     }
 

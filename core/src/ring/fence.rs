@@ -5,25 +5,25 @@
 //! renews `since` in all partitions, and an owner that has missed it finds no partner among those that have
 //! adopted it.
 
-use super::{ClusterView, Extension, Topology};
+use super::{Topology, View};
 use crate::base::{Epoch, MemberId, PartitionId};
 use alloc::vec::Vec;
 
 /// Whether a setting differs on which steps or votes depend. A new keyspace has no steps yet.
-pub fn is_needed(old: (&Topology, &Extension), new: (&Topology, &Extension)) -> bool {
-    old.1.libraries_epoch != new.1.libraries_epoch || changes_steps(old, new)
+pub fn is_needed(old: &Topology, new: &Topology) -> bool {
+    old.libraries_epoch != new.libraries_epoch || changes_steps(old, new)
 }
 
 /// Whether a step that was begun under the old settings has to be made again. New libraries do not ask for that: its
 /// calls have begun before them.
-pub fn changes_steps(old: (&Topology, &Extension), new: (&Topology, &Extension)) -> bool {
-    let (before, after) = (&old.1.settings, &new.1.settings);
+pub fn changes_steps(old: &Topology, new: &Topology) -> bool {
+    let (before, after) = (&old.settings, &new.settings);
     before.keyspace_events != after.keyspace_events
-        || old.1.sharding != new.1.sharding
-        || old.1.single & !new.1.single != 0
-        || old.0.keyspaces.iter().any(|known| {
+        || old.sharding != new.sharding
+        || old.single & !new.single != 0
+        || old.keyspaces.iter().any(|known| {
             before.limits_of(known.id) != after.limits_of(known.id)
-                || new.0.keyspace(known.id).is_some_and(|it| it.durability != known.durability)
+                || new.keyspace(known.id).is_some_and(|it| it.durability != known.durability)
         })
 }
 
@@ -41,18 +41,17 @@ pub fn holds(topology: &Topology, lagging: &[MemberId]) -> bool {
 
 /// The partitions whose `since` is new only because of settings, sorted. What was copied or learned of them
 /// still counts. A node that has skipped an epoch cannot tell what else has happened, and gets none.
-pub fn undisturbed(old: &ClusterView, new: &ClusterView) -> Vec<PartitionId> {
-    let (before, after) = (&*old.extension, &*new.extension);
+pub fn undisturbed(old: &View, new: &View) -> Vec<PartitionId> {
     let (old, new) = (&*old.topology, &*new.topology);
     let is_only_fence = (old.lineage, old.epoch.0 + 1) == (new.lineage, new.epoch.0)
-        && is_needed((old, before), (new, after))
+        && is_needed(old, new)
         && old.members == new.members
-        && before.at_risk == after.at_risk
-        && before.merging == after.merging
-        && before.is_learning == after.is_learning
-        && before.to_merge == after.to_merge
-        && before.put_back == after.put_back
-        && before.recovered_epoch == after.recovered_epoch;
+        && old.at_risk == new.at_risk
+        && old.merging == new.merging
+        && old.is_learning == new.is_learning
+        && old.to_merge == new.to_merge
+        && old.put_back == new.put_back
+        && old.recovered_epoch == new.recovered_epoch;
     let mut found = Vec::new();
     if is_only_fence {
         for (id, (old, new)) in (0..).zip(old.partitions.iter().zip(&new.partitions)) {

@@ -12,33 +12,23 @@ pub fn view(members: u16, n: u8) -> View {
     let owners = |p: u16| (0..u16::from(n)).map(|i| MemberId((p + i) % members)).collect();
     let partition = |p| PartitionState { owners: owners(p), since: Epoch(1), ..PartitionState::default() };
     let majority = n / 2 + 1;
-    let topology = Topology {
-        users: Vec::new(),
-        lineage: 1,
-        epoch: Epoch(1),
-        next_member: members,
-        members: (0..members).map(member).collect(),
-        former: Vec::new(),
-        partitions: (0..64).map(partition).collect(),
-        keyspaces: Keyspace::with_strong(vec![Keyspace {
-            id: KeyspaceId(0),
-            n,
-            r: majority,
-            w: majority,
-            resolve: Resolve::Lww,
-            durability: Durability::Always,
-            mode: Mode::Available,
-        }]),
+    let keyspace = Keyspace {
+        id: KeyspaceId(0),
+        n,
+        r: majority,
+        w: majority,
+        resolve: Resolve::Lww,
+        durability: Durability::Always,
+        mode: Mode::Available,
     };
+    let topology = Topology::new(
+        1,
+        (0..members).map(member).collect(),
+        (0..64).map(partition).collect(),
+        vec![keyspace],
+    );
     topology.check().expect("members, owners and the keyspace name each other");
-    View {
-        topology: Arc::new(topology),
-        me: MemberId(0),
-        liveness: Vec::new(),
-        unreachable: Vec::new(),
-        clocks_ahead: Vec::new(),
-        returns: 0,
-    }
+    View::new(Arc::new(topology), MemberId(0))
 }
 
 /// The bytes of a topology, which must read back as the same.

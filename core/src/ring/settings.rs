@@ -1,4 +1,4 @@
-//! Settings of a whole cluster and of its keyspaces that the released types have no fields for.
+//! What an operator sets for a whole cluster, and the limits of its caches. A backup and a recovery keep them.
 //!
 //! ```text
 //!  ├ flags u8 ┼ keyspace events u16 ┼ count ┼ limits … ┼ [random u16] ┼ [tokens u16] ┤

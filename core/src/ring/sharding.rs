@@ -14,8 +14,8 @@
 //!  attempt:  ├ epoch varint ┼ copier u16 ┼ pauses u8 ┤
 //! ```
 
-use super::extension::Extension;
 use super::slot::partition_of_key;
+use super::topology::Topology;
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, PartitionId, Reader, Writer};
 
 /// The keyspace that is being sharded. There is at most one.
@@ -212,7 +212,7 @@ fn has_bit(mask: u16, keyspace: KeyspaceId) -> bool {
     mask.checked_shr(u32::from(keyspace.0)).is_some_and(|bits| bits & 1 != 0)
 }
 
-impl Extension {
+impl Topology {
     /// Whether all keys of a keyspace are in one partition.
     #[inline]
     pub fn is_single(&self, keyspace: KeyspaceId) -> bool {
@@ -243,12 +243,12 @@ impl Extension {
         matches!(self.stage_of(keyspace), Some(Stage::Paused(..)))
     }
 
-    /// The partition of a key, in a cluster of `partition_count`.
+    /// The partition of a key.
     #[inline]
-    pub fn partition_of(&self, keyspace: KeyspaceId, key: &[u8], partition_count: u16) -> PartitionId {
+    pub fn partition_of(&self, keyspace: KeyspaceId, key: &[u8]) -> PartitionId {
         match self.is_single(keyspace) {
             true => source_of(keyspace),
-            false => self.holder_of(keyspace, partition_of_key(key, partition_count)),
+            false => self.holder_of(keyspace, partition_of_key(key, self.partition_count())),
         }
     }
 
@@ -277,7 +277,6 @@ impl Extension {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::vec::Vec;
 
     #[test]
     fn each_stage_is_read_as_it_was_written() {
@@ -285,26 +284,23 @@ mod tests {
         let stages = [Stage::Rehearsing, Stage::Copying(attempt), Stage::Paused(attempt, Epoch(301))];
         for stage in stages.into_iter().chain(StopReason::ALL.map(Stage::Stopped)) {
             let sharding = Some(Sharding { keyspace: KeyspaceId(3), stage });
-            let extension = Extension { protocol: 7, single: 8, spread: 9, sharding, ..Extension::default() };
-            let mut bytes = Vec::new();
-            extension.encode(&mut Writer(&mut bytes));
-            assert_eq!(Extension::decode(&mut Reader::new(&bytes)), Ok(extension));
+            let plain = Topology::clone(&crate::ring::fixture::view(3, 3).topology);
+            crate::ring::fixture::bytes(&Topology { protocol: 7, single: 8, spread: 9, sharding, ..plain });
         }
     }
 
     #[test]
     fn the_slots_of_the_source_lie_in_its_neighbour_after_the_switch() {
-        let (keyspace, mut extension) = (KeyspaceId(3), Extension { single: 8, ..Extension::default() });
-        let holders =
-            |extension: &Extension| [2, 3, 4].map(|p| extension.holder_of(keyspace, PartitionId(p)).0);
-        assert!(extension.is_unused(keyspace, PartitionId(2)));
-        extension.spread = 8;
-        assert_eq!(holders(&extension), [3, 3, 3]);
-        assert!(!extension.is_unused(keyspace, PartitionId(2)));
-        extension.single = 0;
-        assert_eq!(holders(&extension), [2, 2, 4]);
+        let (keyspace, mut topology) = (KeyspaceId(3), Topology { single: 8, ..Topology::default() });
+        let holders = |topology: &Topology| [2, 3, 4].map(|p| topology.holder_of(keyspace, PartitionId(p)).0);
+        assert!(topology.is_unused(keyspace, PartitionId(2)));
+        topology.spread = 8;
+        assert_eq!(holders(&topology), [3, 3, 3]);
+        assert!(!topology.is_unused(keyspace, PartitionId(2)));
+        topology.single = 0;
+        assert_eq!(holders(&topology), [2, 2, 4]);
         assert!(
-            extension.is_hidden(keyspace, PartitionId(3)) && !extension.is_unused(keyspace, PartitionId(3))
+            topology.is_hidden(keyspace, PartitionId(3)) && !topology.is_unused(keyspace, PartitionId(3))
         );
     }
 }

@@ -8,10 +8,10 @@
 //! present owners, so a client never goes back to earlier ones. An owner never passes over itself, and redirects only
 //! to a member that has its own epoch or a later one. So within an epoch each hop leads to an owner further ahead.
 
-use super::cluster_view::ClusterView;
+use super::partition::PartitionState;
 use super::sharding::{source_of, target_of};
 use super::slot::partition_of;
-use super::topology::PartitionState;
+use super::view::View;
 use crate::base::{KeyspaceId, MemberId, PartitionId, Slot};
 use alloc::{collections::VecDeque, format, sync::Arc, vec::Vec};
 
@@ -54,7 +54,7 @@ struct Master {
 impl SlotMap {
     /// Draws the map of a node whose own port has `address`. `before` is its last map. The first one begins at the
     /// generation `random`, so that the cursor of an earlier process is unlikely to fit.
-    pub fn new(view: &ClusterView, address: &str, before: Option<&SlotMap>, random: u64) -> SlotMap {
+    pub fn new(view: &View, address: &str, before: Option<&SlotMap>, random: u64) -> SlotMap {
         let nodes = nodes_of(view, address);
         let is_leaving = |id| view.topology.member(id).is_none_or(|member| member.leaving);
         let stays = |node: &&ClusterNode| node.is_live && !is_leaving(node.member);
@@ -79,7 +79,7 @@ impl SlotMap {
         };
         // A database 0 that was single has no keys in its former partition.
         let is_hidden =
-            |id: &PartitionId| view.extension.was_single(KeyspaceId(0)) && *id == source_of(KeyspaceId(0));
+            |id: &PartitionId| view.topology.was_single(KeyspaceId(0)) && *id == source_of(KeyspaceId(0));
         let mut masters: Vec<Master> = states.iter().enumerate().map(master).collect();
         for id in (0..masters.len() as u16).map(PartitionId).filter(is_hidden) {
             masters[usize::from(id.0)] = masters[usize::from(target_of(KeyspaceId(0), id).0)];
@@ -154,9 +154,9 @@ impl SlotMap {
 }
 
 /// This node's own port counts before the topology has it, which is never while the cluster is being upgraded.
-fn nodes_of(view: &ClusterView, own_address: &str) -> Vec<ClusterNode> {
+fn nodes_of(view: &View, own_address: &str) -> Vec<ClusterNode> {
     let node = |member| {
-        let address = if member == view.me { own_address } else { view.extension.cluster_port_of(member)? };
+        let address = if member == view.me { own_address } else { view.topology.cluster_port_of(member)? };
         let (host, port) = address.rsplit_once(':')?;
         let address = format!("{}:{port}", host.trim_matches(['[', ']'])).into();
         Some(ClusterNode { member, address, is_live: view.is_usable(member) })
@@ -165,7 +165,7 @@ fn nodes_of(view: &ClusterView, own_address: &str) -> Vec<ClusterNode> {
 }
 
 /// The owners that are usable, in the order in which they lead.
-fn live_owners<'v>(view: &'v ClusterView, state: &'v PartitionState) -> impl Iterator<Item = MemberId> + 'v {
+fn live_owners<'v>(view: &'v View, state: &'v PartitionState) -> impl Iterator<Item = MemberId> + 'v {
     let those = move |is_near| state.owners.iter().filter(move |id| view.is_in_lead_zone(**id) == is_near);
     those(true).chain(those(false)).copied().filter(|id| view.is_usable(*id))
 }

@@ -1,8 +1,9 @@
 //! The topology: the members of a cluster, the owners of each partition, and the settings of the keyspaces.
 //!
-//! There is one decided topology for each epoch. Its bytes are what the members vote on and what each of them stores;
-//! `v0` is the first format, `v1` adds members that leave or have left, `v2` adds zones, replacements and members that are
-//! refilled after a long absence, `v3` adds what a keyspace promises, `v4` adds users, and `v5` adds the [`Extension`].
+//! There is one decided topology for each epoch. Its bytes are what the members vote on and what each of them stores.
+//! `v0` is the first layout, `v1` adds members that leave or have left, `v2` adds zones, replacements and members that are
+//! refilled after a long absence, `v3` adds what a keyspace promises, `v4` adds users, and `v5` adds the protocol and all
+//! the fields behind it.
 
 mod v0;
 mod v1;
@@ -11,14 +12,20 @@ mod v3;
 mod v4;
 mod v5;
 
+use super::ancestry::Ancestor;
 use super::claim::Claimants;
-use super::extension::Extension;
+use super::keyspace::{Keyspace, Mode};
+use super::libraries::Libraries;
+use super::member::{Former, Member, PutBack};
+use super::partition::{PartitionState, WaitingMove};
+use super::settings::Settings;
+use super::sharding::Sharding;
 use crate::base::{DecodeError, Epoch, Format, KeyspaceId, MemberId, PartitionId, Reader};
-use crate::version::Resolve;
-use alloc::{string::String, vec::Vec};
+use alloc::{string::String, sync::Arc, vec::Vec};
 use core::fmt;
-use serde::{Deserialize, Serialize, Serializer};
 
+/// The first peer protocol that keeps strong keys in journals.
+const JOURNAL_PROTOCOL: u16 = 4;
 /// The first byte of a topology of format 0; those of later formats count on from it.
 const MARK: u32 = 1;
 
@@ -29,184 +36,8 @@ pub const PARTITION_COUNT_MAX: u16 = 16_384;
 /// Most voters of the topology register.
 pub const VOTER_COUNT_MAX: usize = 7;
 
-/// When a replica acknowledges a write.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Durability {
-    /// After the log is synced.
-    Always,
-    /// After the log is written; synced every second.
-    Interval,
-    /// After the log is written. Never synced for its own sake: what survives a power cut is what was flushed to tables.
-    Memory,
-}
-
-/// What a keyspace promises. Fixed for its life.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Mode {
-    /// Writes are taken wherever W replicas can be found, and concurrent ones are resolved later.
-    Available,
-    /// A majority of a key's owners decides one value after another. Without a majority nothing is read or written.
-    Strong,
-}
-
-/// Settings of a keyspace. Its number, N, how it resolves and what it promises are for life.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Keyspace {
-    /// Its number, as in `SELECT`.
-    pub id: KeyspaceId,
-    /// Replicas of each key.
-    pub n: u8,
-    /// Answers that a read waits for.
-    pub r: u8,
-    /// Acknowledgements that a write waits for.
-    pub w: u8,
-    /// What happens to concurrent values.
-    pub resolve: Resolve,
-    /// When a replica acknowledges.
-    pub durability: Durability,
-    /// What it promises.
-    pub mode: Mode,
-}
-
-impl Keyspace {
-    /// The number of the strong keyspace that every cluster has.
-    pub const STRONG: KeyspaceId = KeyspaceId(1);
-
-    /// That keyspace, unless somebody has changed it: topologies do not name it then, so that clusters of older builds have
-    /// it, too.
-    pub fn strong(n: u8) -> Keyspace {
-        let majority = n / 2 + 1;
-        Keyspace {
-            id: Keyspace::STRONG,
-            n,
-            r: majority,
-            w: majority,
-            resolve: Resolve::Lww,
-            durability: Durability::Always,
-            mode: Mode::Strong,
-        }
-    }
-    /// Adds it to those that a topology names, if it is not among them.
-    pub fn with_strong(mut named: Vec<Keyspace>) -> Vec<Keyspace> {
-        if let Some(first) = named.first()
-            && named.iter().all(|keyspace| keyspace.id != Keyspace::STRONG)
-        {
-            named.insert(1, Keyspace::strong(first.n));
-        }
-        named
-    }
-}
-
-/// A node of the cluster, as decided.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Member {
-    /// Its number.
-    pub id: MemberId,
-    /// The name given by its operator, unique in the cluster.
-    pub name: String,
-    /// The random number of its data dir: another one under the same name means that its store was lost.
-    pub store: u64,
-    /// Where clients reach it: host:port.
-    pub listen: String,
-    /// Where its admin HTTP answers: host:port.
-    pub admin: String,
-    /// Where peers reach it: host:port.
-    pub peer: String,
-    /// Its store was lost: it takes writes and transfers, but its word counts in no quorum until it has merged its
-    /// partitions from enough others. Decided when it comes back, cleared when it says that it is done.
-    pub refilling: bool,
-    /// It is to leave: its partitions move to others, and it stands in for nobody. With `refilling` it is given up for lost,
-    /// and nobody waits for its word.
-    pub leaving: bool,
-    /// Where it stands: the copies of a key are spread over zones. Empty if nobody has said so.
-    pub zone: String,
-    /// The name of the member that takes its place as soon as it has joined; empty if it stays.
-    pub successor: String,
-    /// It was down for so long that the others have gone on without it, as if it had lost its data. `refilling` as well.
-    pub away: bool,
-    /// What its store held before this epoch is void, for it was away. 0: nothing is.
-    pub void: Epoch,
-}
-
-impl Member {
-    /// A member that is there, with no addresses yet.
-    pub fn new(id: MemberId, name: String, store: u64) -> Member {
-        let [listen, admin, peer, zone, successor] = [const { String::new() }; 5];
-        let (refilling, leaving, away, void) = (false, false, false, Epoch(0));
-        Member { id, name, store, listen, admin, peer, refilling, leaving, zone, successor, away, void }
-    }
-    /// Whether what it holds counts when a partition is merged from all of its copies.
-    #[doc(hidden)]
-    pub fn has_copy(&self) -> bool {
-        !self.is_given_up() && !self.away && self.void == Epoch(0)
-    }
-    /// Whether it has been told to delete its old data. It may not have done so yet.
-    #[doc(hidden)]
-    pub fn has_void_data(&self) -> bool {
-        self.void > Epoch(0) && !self.away
-    }
-    /// Whether the others go on as if it were gone for good.
-    pub fn is_given_up(&self) -> bool {
-        self.leaving && self.refilling
-    }
-}
-
-/// A member that has left. Neither its number nor its store comes back.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Former {
-    /// The number that it had.
-    pub id: MemberId,
-    /// The random number of its data dir.
-    pub store: u64,
-    /// Where peers reached it: should it come back, it is told there.
-    pub peer: String,
-}
-
-/// Who holds one partition. `Stable` when `next` is empty, else `Joint`: quorums are met in both sets.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Default)]
-pub struct PartitionState {
-    /// The owners, the primary first.
-    pub owners: Vec<MemberId>,
-    /// The owners to be; empty when no move is under way.
-    pub next: Vec<MemberId>,
-    /// Those of `next` that have merged the partition from enough of `owners`.
-    pub ready: Vec<MemberId>,
-    /// Owners of before that still hold data, until all members have seen the new owners, and members that leave, as long as
-    /// they may keep hints of it.
-    pub releasing: Vec<MemberId>,
-    /// The epoch in which `owners` or `next`, the standing of one of them, or a setting that they must agree
-    /// on last changed: requests of an older epoch are refused.
-    pub since: Epoch,
-}
-
-impl PartitionState {
-    /// The owners once no move is under way.
-    pub fn to_be(&self) -> &[MemberId] {
-        if self.next.is_empty() { &self.owners } else { &self.next }
-    }
-
-    /// Whether `member` is an owner of the partition, or is to be one.
-    #[inline]
-    pub(crate) fn is_owned_by(&self, member: MemberId) -> bool {
-        self.owners.contains(&member) || self.next.contains(&member)
-    }
-
-    /// Whether the partition is moving to `member`.
-    pub(crate) fn is_gained_by(&self, member: MemberId) -> bool {
-        self.next.contains(&member) && !self.owners.contains(&member)
-    }
-
-    /// Whether `member` merges the partition from its owners before those of `next` take over: it is new to it, or one
-    /// copy goes and no other takes its place.
-    pub fn is_to_merge(&self, member: MemberId) -> bool {
-        self.next.contains(&member) && (!self.owners.contains(&member) || self.next.len() < self.owners.len())
-    }
-}
-
 /// The whole truth about who is a member and who owns what: the value of the topology register.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Topology {
     /// A random number given at birth: two clusters never mix.
     pub lineage: u64,
@@ -220,22 +51,71 @@ pub struct Topology {
     pub former: Vec<Former>,
     /// One for each partition; a power of two of them.
     pub partitions: Vec<PartitionState>,
-    /// Sorted by number; 0 and 1 are always there. Programs of before know one only, so the strong one that nobody has changed is
-    /// not written for them.
-    #[serde(serialize_with = "write_named")]
+    /// Sorted by number; 0 and 1 are always there.
     pub keyspaces: Vec<Keyspace>,
     /// The users and their rights, as the server encodes them; empty if there are none. Holds secrets, so no picture shows it.
-    #[serde(skip)]
     pub users: Vec<u8>,
-}
-
-fn named(keyspaces: &[Keyspace]) -> impl Iterator<Item = &Keyspace> {
-    let n = keyspaces.first().map_or(1, |keyspace| keyspace.n);
-    keyspaces.iter().filter(move |keyspace| **keyspace != Keyspace::strong(n))
-}
-
-fn write_named<S: Serializer>(keyspaces: &[Keyspace], to: S) -> Result<S::Ok, S::Error> {
-    to.collect_seq(named(keyspaces))
+    /// The oldest peer protocol that a member may speak. It is 0 in what a cluster of format 0 or 1 has decided. It never goes down.
+    pub protocol: u16,
+    /// Members that were marked away after the other owners had all of their writes, until they are refilled. Nothing is
+    /// lost with their data.
+    pub redundant: Vec<MemberId>,
+    /// Partitions that have lost so many copies that acknowledged writes may be gone, sorted. Their strong keys are refused
+    /// until an operator accepts the loss.
+    pub at_risk: Vec<PartitionId>,
+    /// Partitions that each owner merges from all members that may hold a part of them, sorted. They serve no request
+    /// meanwhile.
+    pub merging: Vec<PartitionId>,
+    /// For each member whose folder was ever put back from a copy: the last time that this was noticed.
+    pub put_back: Vec<PutBack>,
+    /// Lineages that `kvorum recover --keep` has ended. A member whose folder is still of one of them changes over.
+    pub former_lineages: Vec<u64>,
+    /// The epoch of such a lineage from which the keyspaces and users were taken over.
+    pub recovered_epoch: Epoch,
+    /// A bit for each strong keyspace whose keys are all in one partition.
+    pub single: u16,
+    /// Members that still wait for their first partition, sorted. No write has counted on them alone.
+    pub newcomers: Vec<MemberId>,
+    /// The members that vote on the next topology, sorted. Empty until format 3 has decided them.
+    pub voters: Vec<MemberId>,
+    /// The topologies before this one, the latest last.
+    pub ancestors: Vec<Ancestor>,
+    /// Sorted. Of those at risk: the partitions that have lost no owner's data, but whose journals have forked. Of those that are merged:
+    /// the partitions of which an operator has seen which branch is dropped.
+    pub forked: Vec<PartitionId>,
+    /// Partitions that may have moved from old copies while an intact owner was down, sorted. Their former owners keep them, and they are
+    /// merged once all members are up.
+    pub to_merge: Vec<PartitionId>,
+    /// Members whose outdated data is being merged. Their journals count only where they continue those of the others.
+    pub old_copies: Vec<MemberId>,
+    /// Members that have worked with the latest old copies before those were found, and then those too. Their journals may be of the wrong branch.
+    pub misled: Vec<MemberId>,
+    /// While a recovered cluster is merged: the members of which any one is refilled if it turns out to be an old copy.
+    pub spare: Vec<MemberId>,
+    /// The hash of the topology of [`Topology::recovered_epoch`], or 0.
+    pub recovered_hash: u64,
+    /// What the operator has set beyond the keyspaces.
+    pub settings: Settings,
+    /// The members that partitions move to are still *learners*: they copy the journals, and no quorum of a
+    /// journal counts on them.
+    pub is_learning: bool,
+    /// Owners in these zones lead the journals while they are healthy. Sorted.
+    pub lead_zones: Vec<String>,
+    /// The moves that lack room, sorted by partition.
+    pub waiting: Vec<WaitingMove>,
+    /// The copies that each key had before members left, until it has as many again. Otherwise 0.
+    pub former_copies: u8,
+    /// The members that have a port for cluster clients, sorted, each with its host:port.
+    pub cluster_ports: Vec<(MemberId, String)>,
+    /// A bit for each keyspace that is or was single, and whose other journals may have records. It is set for good by
+    /// the first attempt to shard the keyspace.
+    pub spread: u16,
+    /// The keyspace that is being sharded.
+    pub sharding: Option<Sharding>,
+    /// The function libraries.
+    pub libraries: Arc<Libraries>,
+    /// The epoch that has changed them last, or 0 if all members of this lineage have begun with them.
+    pub libraries_epoch: Epoch,
 }
 
 /// Why a topology is not valid.
@@ -253,6 +133,35 @@ impl Topology {
     /// The latest format that [`Topology::decode`] reads.
     pub const FORMAT_LATEST: Format = Format(5);
 
+    /// The topology of epoch 1 with these members, which are sorted by number. It gets the strong keyspace 1 if
+    /// `keyspaces` lacks that.
+    pub fn new(
+        lineage: u64,
+        members: Vec<Member>,
+        partitions: Vec<PartitionState>,
+        keyspaces: Vec<Keyspace>,
+    ) -> Topology {
+        let next_member = members.last().map_or(0, |last| last.id.0.saturating_add(1));
+        let keyspaces = Keyspace::with_strong(keyspaces);
+        Topology {
+            lineage,
+            epoch: Epoch(1),
+            next_member,
+            members,
+            partitions,
+            keyspaces,
+            ..Topology::default()
+        }
+    }
+    /// Whether strong keys are in journals. A cluster of format 0 or 1 has them in registers until its first decision.
+    pub fn has_journals(&self) -> bool {
+        self.protocol >= JOURNAL_PROTOCOL
+    }
+    /// Whether the gate is open: every member understands peer protocol 7, and older nodes are refused.
+    #[inline]
+    pub fn allows_protocol_7(&self) -> bool {
+        self.protocol >= 7
+    }
     /// Q, the number of partitions.
     pub fn partition_count(&self) -> u16 {
         self.partitions.len() as u16
@@ -316,11 +225,14 @@ impl Topology {
         }
         seen
     }
-    /// The voters that decide the epoch after this one: the members of the smallest numbers whose store is whole and that
-    /// stay. Half of an even number decides nothing: then one that leaves votes as well, as long as it owns anything.
+    /// The members that vote on the next topology.
     ///
-    /// A cluster goes by this only until it has decided a list of voters, which takes zones into account.
+    /// Formats 0 to 2 decided no list, and a vote may be open across the upgrade. Their voters are the members of the smallest
+    /// numbers whose store is whole and that stay. If their number is even, one that leaves votes too, as long as it owns anything.
     pub fn voters(&self) -> Vec<MemberId> {
+        if !self.voters.is_empty() {
+            return self.voters.clone();
+        }
         let ids = |leaving| {
             let whole =
                 self.members.iter().filter(move |member| !member.refilling && member.leaving == leaving);
@@ -332,66 +244,114 @@ impl Topology {
         }
         voters
     }
-    /// Appends the canonical bytes, which begin with their format: the oldest that can say it, so that builds which know no
-    /// other follow as long as nobody leaves.
-    pub fn encode(&self, bytes: &mut Vec<u8>) {
-        match self.format() {
-            Format(0) => v0::encode(self, bytes),
-            Format(1) => v1::encode(self, bytes),
-            Format(2) => v2::encode(self, bytes),
-            Format(3) => v3::encode(self, bytes),
-            _ => v4::encode(self, bytes),
-        }
+    /// The address of a member's port for cluster clients, if it has one.
+    pub fn cluster_port_of(&self, member: MemberId) -> Option<&str> {
+        let at = self.cluster_ports.binary_search_by_key(&member, |(id, _)| *id).ok()?;
+        Some(&self.cluster_ports[at].1)
     }
-    /// Appends the bytes of a decision: this topology with its extension.
-    #[doc(hidden)]
-    pub fn encode_extended(&self, extension: &Extension, bytes: &mut Vec<u8>) {
-        if extension.is_in_force() { v5::encode(self, extension, bytes) } else { self.encode(bytes) }
+
+    /// The move of a partition, if it waits for room.
+    pub fn waiting_move(&self, partition: PartitionId) -> Option<&WaitingMove> {
+        self.waiting.binary_search_by_key(&partition, |it| it.partition).ok().map(|at| &self.waiting[at])
     }
-    /// All keyspaces but the strong one that nobody has changed.
+
+    /// The partitions that wait for room on a member.
+    pub fn waiting_for(&self, member: MemberId) -> impl Iterator<Item = PartitionId> + '_ {
+        self.waiting.iter().filter(move |it| it.receivers.contains(&member)).map(|it| it.partition)
+    }
+
+    /// Whether any partition is moving to a member, or waits to.
+    pub fn is_gaining(&self, member: MemberId) -> bool {
+        self.is_receiving(member) || self.waiting_for(member).next().is_some()
+    }
+
+    /// Counts the partitions that move, or wait to.
+    pub fn moving_count(&self) -> usize {
+        let is_only_waiting =
+            |it: &&WaitingMove| self.partition(it.partition).is_some_and(|state| state.next.is_empty());
+        self.partitions.iter().filter(|state| !state.next.is_empty()).count()
+            + self.waiting.iter().filter(is_only_waiting).count()
+    }
+
+    /// Whether acknowledged writes of a partition may be lost, and nobody has accepted that.
+    #[inline]
+    pub fn is_at_risk(&self, partition: PartitionId) -> bool {
+        self.at_risk.binary_search(&partition).is_ok()
+    }
+    /// Whether the owners of a partition are merging it from all its copies.
+    #[inline]
+    pub fn is_merging(&self, partition: PartitionId) -> bool {
+        self.merging.binary_search(&partition).is_ok()
+    }
+    /// See [`Topology::forked`].
+    pub fn is_forked(&self, partition: PartitionId) -> bool {
+        self.forked.binary_search(&partition).is_ok()
+    }
+    /// Whether the cluster has taken note of what `member` found out in that start.
+    pub fn knows_put_back(&self, member: MemberId, start: u64) -> bool {
+        self.put_back.iter().any(|noted| (noted.member, noted.start) == (member, start))
+    }
+    /// The last epoch that took note of an old copy, or 0.
+    pub fn put_back_epoch(&self) -> Epoch {
+        self.put_back.iter().map(|noted| noted.epoch).max().unwrap_or_default()
+    }
+    /// Whether `member` is being refilled because its folder was put back.
+    pub fn is_put_back(&self, member: MemberId) -> bool {
+        let void = self.member(member).map(|member| member.void);
+        self.put_back.iter().any(|noted| noted.member == member && Some(noted.epoch) == void)
+    }
+
+    /// Whether `member` has asked for its refill itself, because its disk is damaged or has no room for a copy.
+    /// It has voted until then, unlike one that was away or whose folder was put back.
+    pub fn has_asked_for_refill(&self, member: MemberId) -> bool {
+        self.member(member).is_some_and(|it| it.refilling && it.has_void_data() && !it.leaving)
+            && self.has_journals()
+            && !self.redundant.contains(&member)
+            && !self.is_put_back(member)
+    }
+
+    /// All keyspaces but the strong one that no operator has changed.
     pub fn named_keyspaces(&self) -> impl Iterator<Item = &Keyspace> {
-        named(&self.keyspaces)
+        let n = self.keyspaces.first().map_or(1, |keyspace| keyspace.n);
+        self.keyspaces.iter().filter(move |keyspace| **keyspace != Keyspace::strong(n))
     }
-    /// The oldest format that can say it.
-    pub fn format(&self) -> Format {
+
+    /// Appends the canonical bytes. Members hash them, so a decoded topology encodes to the bytes that it had.
+    pub fn encode(&self, bytes: &mut Vec<u8>) {
+        if self.has_journals() { v5::encode(self, bytes) } else { self.encode_base(bytes) }
+    }
+    /// Appends only the fields up to [`Topology::users`], in the oldest layout that can hold them. Backups keep these bytes.
+    pub fn encode_base(&self, bytes: &mut Vec<u8>) {
         let is_any = |is: fn(&Member) -> bool| self.members.iter().any(is);
         match () {
-            () if !self.users.is_empty() => Format(4),
-            () if self.named_keyspaces().any(|keyspace| keyspace.mode == Mode::Strong) => Format(3),
+            () if !self.users.is_empty() => v4::encode(self, bytes),
+            () if self.named_keyspaces().any(|keyspace| keyspace.mode == Mode::Strong) => {
+                v3::encode(self, bytes)
+            }
             () if is_any(|member| !member.zone.is_empty() || !member.successor.is_empty())
                 || is_any(|member| member.away || member.void > Epoch(0)) =>
             {
-                Format(2)
+                v2::encode(self, bytes)
             }
-            () if !self.former.is_empty() || is_any(|member| member.leaving) => Format(1),
-            () => Format(0),
+            () if !self.former.is_empty() || is_any(|member| member.leaving) => v1::encode(self, bytes),
+            () => v0::encode(self, bytes),
         }
     }
-    /// Reads what [`Topology::encode`] wrote, from bytes that may be anything.
+    /// Reads a topology of any layout, from bytes that may be anything.
     pub fn decode(r: &mut Reader<'_>) -> Result<Topology, DecodeError> {
-        Topology::decode_extended(r).map(|(topology, _)| topology)
-    }
-    /// Reads what [`Topology::encode_extended`] wrote, from bytes that may be anything.
-    #[doc(hidden)]
-    pub fn decode_extended(r: &mut Reader<'_>) -> Result<(Topology, Extension), DecodeError> {
-        let mut extension = Extension::default();
         let mut topology = match Format::of_mark(u32::from(r.u8()?), MARK) {
             Some(Format(0)) => v0::decode(r)?,
             Some(Format(1)) => v1::decode(r)?,
             Some(Format(2)) => v2::decode(r)?,
             Some(Format(3)) => v3::decode(r)?,
             Some(Format(4)) => v4::decode(r)?,
-            Some(Format(5)) => {
-                let topology;
-                (topology, extension) = v5::decode(r)?;
-                topology
-            }
+            Some(Format(5)) => v5::decode(r)?,
             Some(later) => return Err(r.error_newer(later)),
             None => return Err(r.error("a topology")),
         };
         topology.keyspaces = Keyspace::with_strong(topology.keyspaces);
         topology.check().map_err(|broken| r.error(broken.0))?;
-        Ok((topology, extension))
+        Ok(topology)
     }
     /// Whether everything in it fits together.
     pub fn check(&self) -> Result<(), TopologyError> {

@@ -130,7 +130,7 @@ mod tests {
             let (running, cluster) = (world.cluster.running(), &mut world.cluster);
             let Some(&node) = running.get(id as usize % running.len().max(1)) else { continue };
             if let Some(view) = cluster.view_of(node) {
-                let libraries = fixture::loaded(&view.extension.libraries, &format!("{id}"), id);
+                let libraries = fixture::loaded(&view.topology.libraries, &format!("{id}"), id);
                 cluster.deliver(cluster.now, node, Input::Set(Setting::Libraries(libraries)));
             }
         }

@@ -2,7 +2,7 @@
 
 use kvorum_core::control::DiskForecast;
 use kvorum_core::data::Progress;
-use kvorum_core::ring::{self, ClusterView};
+use kvorum_core::ring::{self, View};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -73,8 +73,8 @@ pub struct Stop {
 
 impl Sharding {
     /// Of the keyspace that is being sharded, without its progress.
-    pub fn under_way(view: &ClusterView) -> Option<Sharding> {
-        let ring::Sharding { keyspace, stage } = view.extension.sharding?;
+    pub fn under_way(view: &View) -> Option<Sharding> {
+        let ring::Sharding { keyspace, stage } = view.topology.sharding?;
         let copier = stage.attempt().and_then(|attempt| view.topology.member(attempt.copier));
         let (stage, reason) = match stage {
             ring::Stage::Rehearsing => (Stage::Rehearsing, None),

@@ -156,8 +156,7 @@ enum Writer {
 
 impl Writer {
     fn begin(place: &Path, header: &Header) -> Result<Writer, String> {
-        let mut manifest = Manifest::new(&header.topology, header.began_ms);
-        manifest.set_extension(&header.extension);
+        let manifest = Manifest::new(&header.topology, header.began_ms);
         match place == Path::new(STDOUT) {
             true => Streaming::begin(std::io::stdout().lock(), manifest).map(Writer::Stream),
             false => Unfinished::create(place, manifest).map(Writer::Folder),

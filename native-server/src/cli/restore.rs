@@ -89,7 +89,7 @@ fn into_cluster(options: &RestoreOptions) -> Result<String, Failure> {
 
 /// Names the settings of the backup that are left to the operator.
 fn unset_settings(backup: &Backup, admin: &AdminOptions) -> Result<String, String> {
-    let (settings, mut text) = (backup.manifest.extension().settings, String::new());
+    let (settings, mut text) = (&backup.topology.settings, String::new());
     if settings.keyspace_events != 0 {
         let classes = kvorum_core::value::EventClasses(settings.keyspace_events).text();
         text += &format!(
@@ -100,7 +100,7 @@ fn unset_settings(backup: &Backup, admin: &AdminOptions) -> Result<String, Strin
         return Ok(text);
     }
     let Status { caches, .. }: Status = Client::new(admin).get("/status")?.read()?;
-    for (id, limits) in settings.limits {
+    for (id, &limits) in &settings.limits {
         if caches.get(&id.0) != Some(&limits) {
             let (id, limits) = (id.0, super::keyspace::described(limits));
             text += &format!("\nKeyspace {id} had {limits}. To get that, use `kvorum keyspace alter`.");
@@ -145,13 +145,13 @@ fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
     let n = status.databases.first().ok_or("the node is not a member of a cluster yet")?.n;
     // It changes nothing, and needs an administrator.
     client.get("/keyspace?number=0")?.done()?;
-    let extension = backup.manifest.extension();
-    if extension.settings.standalone && !status.standalone {
+    let topology = &backup.topology;
+    if topology.settings.standalone && !status.standalone {
         return Err("the backup is of a cluster with `--mode redis`: begin a cluster with that flag".into());
     }
     let (mut creations, mut limits, mut changes) = (Vec::new(), Vec::new(), String::new());
     for Keyspace { id, mode, resolve, r, w, durability, .. } in &backup.topology.keyspaces {
-        let (number, is_single) = (id.0, extension.is_single(*id));
+        let (number, is_single) = (id.0, topology.is_single(*id));
         let (mode, resolve, durability) = (word(mode), word(resolve), word(durability));
         let flags = |mode: &str, resolve: &str, is_single| match (mode, is_single) {
             ("strong", false) => "--mode strong".into(),
@@ -177,7 +177,7 @@ fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
             ));
         }
     }
-    for (id, CacheLimits { bytes_max, ttl_max_ms, evict }) in extension.settings.limits {
+    for (id, &CacheLimits { bytes_max, ttl_max_ms, evict }) in &topology.settings.limits {
         // Keys that the cluster has already were not written for a cache.
         let holds_keys = || has_keys(&Client::of_keys(&KeysOptions { keyspace: id.0, admin: admin.clone() }));
         let is_known = status.databases.iter().any(|known| known.id == id.0);
@@ -231,7 +231,7 @@ fn write_keys(backup: &Backup, admin: &AdminOptions) -> Result<(), String> {
 
 /// Loads the function libraries, and names those that the cluster keeps.
 fn add_libraries(backup: &Backup, options: &RestoreOptions) -> Result<String, String> {
-    let all = backup.manifest.extension().libraries;
+    let all = &backup.topology.libraries;
     let mut codes: Codes =
         all.all().iter().map(|it| (it.name.escape_ascii().to_string(), it.code().clone())).collect();
     let mut kept = Vec::new();

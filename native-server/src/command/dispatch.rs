@@ -12,7 +12,7 @@ use kvorum_core::base::Micros;
 use kvorum_core::command::{Answer, encode_response, is, plain_request, without_mode_advice};
 use kvorum_core::data::Op;
 use kvorum_core::node::mode_of;
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 
 const NO_FEED: &str =
     "not done, try again: changes cannot be followed, because too few owners of some strong keys answer";
@@ -78,7 +78,7 @@ fn without_given_advice(error: CommandError, node: &dyn NodeFacts) -> CommandErr
 pub fn plan_plain(
     args: Args<'_>,
     session: &mut Session,
-    view: Option<&ClusterView>,
+    view: Option<&View>,
 ) -> Option<(CommandId, Op, Answer)> {
     if session.multi.is_open()
         || session.is_restricted()

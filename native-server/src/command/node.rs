@@ -16,7 +16,7 @@ use crate::shared::recipient::Address;
 use kvorum_core::base::{KeyspaceId, Now};
 use kvorum_core::command::{Interruption, Role};
 use kvorum_core::data::KeyCount;
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -172,10 +172,10 @@ pub trait NodeFacts {
         false
     }
     /// The cluster as this node sees it; `None` before it is a member.
-    fn view(&self) -> Option<&Arc<ClusterView>>;
+    fn view(&self) -> Option<&Arc<View>>;
     /// Whether clients are told that this is one Redis, and no cluster.
     fn is_standalone(&self) -> bool {
-        self.view().map_or(self.settings().starts_standalone, |view| view.extension.settings.standalone)
+        self.view().map_or(self.settings().starts_standalone, |view| view.topology.settings.standalone)
     }
     /// Whether it has other members, which are told of its subscribers.
     fn is_one_server(&self) -> bool {

@@ -10,7 +10,7 @@ use super::note::Note;
 use crate::shared::access::{Challenge, Proof, Verdict};
 use kvorum_core::base::{Reader, Writer};
 use kvorum_core::message::{ControlMessage, Hello, JoinRequest, Word};
-use kvorum_core::ring::{ClusterView, Topology};
+use kvorum_core::ring::{Topology, View};
 
 /// What a proof says about who gives it to whom, so that it serves no other pair of nodes.
 pub fn parties(prover: (&str, u64), member_store: u64) -> Vec<u8> {
@@ -61,7 +61,7 @@ impl Gate {
         message: &ControlMessage,
         hello: &Hello,
         me: &Greeting,
-        view: &ClusterView,
+        view: &View,
     ) -> Step {
         // A node counts once, and as the one that it has proved to be.
         if matches!(message, ControlMessage::Introduction(it) if (&it.name, it.store) != (&hello.name, hello.store))
@@ -109,12 +109,12 @@ impl Gate {
 }
 
 /// Whether the hello names another member and its folder. After `kvorum recover --keep` their lineages differ for a while.
-fn is_member(hello: &Hello, view: &ClusterView) -> bool {
+fn is_member(hello: &Hello, view: &View) -> bool {
     let member = view.topology.member_named(&hello.name);
     member.is_some_and(|member| member.store == hello.store && member.id != view.me)
 }
 
-fn needs_proof(message: &ControlMessage, hello: &Hello, view: &ClusterView) -> bool {
+fn needs_proof(message: &ControlMessage, hello: &Hello, view: &View) -> bool {
     let topology = &*view.topology;
     match (message, is_member(hello, view)) {
         // The answer to this is the topology, and a folder without a lineage has never had one.
@@ -144,12 +144,7 @@ fn has_store(topology: &Topology, store: u64) -> bool {
 }
 
 /// What of a message for an address may go to the node that answers there with `hello`.
-pub fn censor(
-    message: ControlMessage,
-    hello: &Hello,
-    me: &Greeting,
-    view: &ClusterView,
-) -> Option<ControlMessage> {
+pub fn censor(message: ControlMessage, hello: &Hello, me: &Greeting, view: &View) -> Option<ControlMessage> {
     if !me.access.has_file() || is_member(hello, view) {
         return Some(message);
     }
@@ -172,11 +167,11 @@ pub fn censor(
         // A former member needs the topology to see that it has left, but not the users or the libraries. It cannot adopt one
         // that lacks its store.
         ControlMessage::Welcome { bytes } if was_member => {
-            let (mut topology, mut extension) = Topology::decode_extended(&mut Reader::new(&bytes)).ok()?;
+            let mut topology = Topology::decode(&mut Reader::new(&bytes)).ok()?;
             topology.users.clear();
-            extension.libraries = Default::default();
+            topology.libraries = Default::default();
             let mut bytes = Vec::new();
-            topology.encode_extended(&extension, &mut bytes);
+            topology.encode(&mut bytes);
             (!has_store(&topology, hello.store)).then(|| ControlMessage::Welcome { bytes: bytes.into() })
         }
         _ => None,
@@ -198,9 +193,9 @@ mod tests {
         Access::read(Some(file.path()), false).unwrap()
     }
 
-    fn member() -> (Greeting, ClusterView) {
+    fn member() -> (Greeting, View) {
         let mut view = view(&["a", "b"]);
-        Arc::make_mut(&mut view.view.topology).users = b"key secret\n".to_vec();
+        Arc::make_mut(&mut view.topology).users = b"key secret\n".to_vec();
         (Greeting { access: access("right"), ..greeting() }, view)
     }
 
@@ -223,7 +218,7 @@ mod tests {
     /// Asks to join and answers each challenge with `prove`, until the gate has decided.
     fn is_admitted(
         me: &Greeting,
-        view: &ClusterView,
+        view: &View,
         hello: &Hello,
         mut prove: impl FnMut(&Challenge) -> Proof,
     ) -> bool {

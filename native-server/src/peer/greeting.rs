@@ -8,7 +8,7 @@ use crate::host::certificates::Certificates;
 use crate::shared::access::Access;
 use kvorum_core::base::{DecodeError, MemberId};
 use kvorum_core::message::{Hello, Protocols};
-use kvorum_core::ring::{ClusterView, Member};
+use kvorum_core::ring::{Member, View};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ pub enum Sender {
 
 impl Greeting {
     /// The hello to send, under a view.
-    pub fn hello(&self, view: Option<&ClusterView>) -> Hello {
+    pub fn hello(&self, view: Option<&View>) -> Hello {
         Hello {
             protocols: offered(view),
             lineage: view.map_or(0, |view| view.topology.lineage),
@@ -65,7 +65,7 @@ impl Greeting {
         })
     }
     /// Judges a hello; `Err` says why the connection cannot be.
-    pub fn judge(&self, hello: &Hello, view: Option<&ClusterView>) -> Result<Sender, String> {
+    pub fn judge(&self, hello: &Hello, view: Option<&View>) -> Result<Sender, String> {
         let (Hello { name, protocols: theirs, .. }, own) = (hello, offered(view));
         if theirs.newest < own.oldest {
             if view.is_some_and(|view| sender(hello, view) != Sender::Stranger) {
@@ -85,13 +85,13 @@ impl Greeting {
     }
 }
 
-fn offered(view: Option<&ClusterView>) -> Protocols {
+fn offered(view: Option<&View>) -> Protocols {
     Protocols::offered(Protocols::ALL.newest, view)
 }
 
 /// Whether the cluster has left the protocols of an accepted hello behind. Its connection must then end, and
 /// the next hello is refused in words.
-pub fn is_outdated(hello: &Hello, view: &ClusterView) -> bool {
+pub fn is_outdated(hello: &Hello, view: &View) -> bool {
     offered(Some(view)).common(hello.protocols).is_none()
 }
 
@@ -105,11 +105,11 @@ pub fn pass_over(hello: &Hello, error: &DecodeError) -> Result<(), String> {
 /// A member is whom the topology names by name and store, also when it had not yet heard so when it said hello. A node
 /// that lost its store is a stranger until it is decided otherwise, and so is one with this node's own store: a copy of
 /// its data dir, which may be asked who it is.
-pub fn sender(hello: &Hello, view: &ClusterView) -> Sender {
+pub fn sender(hello: &Hello, view: &View) -> Sender {
     let may_be = hello.lineage == 0
         || hello.lineage == view.topology.lineage
         // A connection keeps the hello that a kept member said before it changed over.
-        || !view.extension.former_lineages.is_empty();
+        || !view.topology.former_lineages.is_empty();
     let is_it = |member: &&Member| {
         member.name == hello.name
             && member.store == hello.store
@@ -143,7 +143,7 @@ pub(super) mod tests {
     }
 
     /// The view of the first of these members. Their stores count from 100.
-    pub fn view(names: &[&str]) -> ClusterView {
+    pub fn view(names: &[&str]) -> View {
         let member =
             |(id, name): (u16, &&str)| Member::new(MemberId(id), (*name).into(), u64::from(id) + 100);
         let keyspace = Keyspace {
@@ -155,31 +155,9 @@ pub(super) mod tests {
             durability: Durability::Always,
             mode: Mode::Available,
         };
-        let topology = Topology {
-            users: Vec::new(),
-            lineage: 7,
-            epoch: Epoch(1),
-            next_member: names.len() as u16,
-            members: (0..).zip(names).map(member).collect(),
-            former: Vec::new(),
-            partitions: vec![
-                PartitionState {
-                    owners: vec![MemberId(0)],
-                    since: Epoch(1),
-                    ..Default::default()
-                };
-                64
-            ],
-            keyspaces: Keyspace::with_strong(vec![keyspace]),
-        };
-        ClusterView::plain(View {
-            topology: Arc::new(topology),
-            me: MemberId(0),
-            liveness: Vec::new(),
-            unreachable: Vec::new(),
-            clocks_ahead: Vec::new(),
-            returns: 0,
-        })
+        let state = PartitionState { owners: vec![MemberId(0)], since: Epoch(1), ..Default::default() };
+        let members = (0..).zip(names).map(member).collect();
+        View::new(Arc::new(Topology::new(7, members, vec![state; 64], vec![keyspace])), MemberId(0))
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::shared::member_states::StateUpdate;
 use bytes::Bytes;
 use kvorum_core::base::MemberId;
 use kvorum_core::message::{Frame, Hello, PeerMessage, Pieces, frame_bytes, split_frame};
-use kvorum_core::ring::{ClusterView, Liveness};
+use kvorum_core::ring::{Liveness, View};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -135,7 +135,7 @@ impl Inbound {
     }
 
     /// The view has changed, or time has passed. Follow it with [`Inbound::take_broadcasts`]. `Err` says why the connection ends.
-    pub fn on_view(&mut self, view: &ClusterView) -> Result<(), &'static str> {
+    pub fn on_view(&mut self, view: &View) -> Result<(), &'static str> {
         if self.hello.as_ref().is_some_and(|hello| is_outdated(hello, view)) {
             return Err("it runs an older kvorum");
         }
@@ -149,7 +149,7 @@ impl Inbound {
     /// Called after a read. A member that keeps speaking while this node cannot reach it, or while it does not refute a
     /// suspicion, does not get this node's messages: it is told so, with the problem of the link to it.
     #[inline]
-    pub fn complain_if_unreached(&mut self, links: &Links, view: &ClusterView) -> Result<(), String> {
+    pub fn complain_if_unreached(&mut self, links: &Links, view: &View) -> Result<(), String> {
         let is_unreached = |id: &MemberId| {
             let is_cut = view.unreachable.contains(id) && !view.put_back.contains(id);
             is_cut || view.liveness_of(*id) != Liveness::Up
@@ -183,7 +183,7 @@ impl Inbound {
     pub fn read(
         &mut self,
         me: &Greeting,
-        (view, view_version): (Option<&ClusterView>, u64),
+        (view, view_version): (Option<&View>, u64),
         scratch: &mut [u8],
         mut take: impl FnMut(Received),
     ) -> Result<(), String> {
@@ -218,7 +218,7 @@ impl Inbound {
         &mut self,
         bytes: &Bytes,
         me: &Greeting,
-        (view, view_version): (Option<&ClusterView>, u64),
+        (view, view_version): (Option<&View>, u64),
         take: &mut impl FnMut(Received),
     ) -> Result<usize, String> {
         let mut at = 0;
@@ -285,7 +285,7 @@ impl Inbound {
         Ok(())
     }
     #[cold]
-    fn on_note(&mut self, note: Note, me: &Greeting, view: Option<&ClusterView>) -> Result<(), String> {
+    fn on_note(&mut self, note: Note, me: &Greeting, view: Option<&View>) -> Result<(), String> {
         let member = view.and_then(|view| Some((view.topology.member(self.member()?)?, &view.topology)));
         let is_former = |hello: &Hello| {
             view.is_some_and(|view| view.topology.former.iter().any(|former| former.store == hello.store))
@@ -314,7 +314,7 @@ impl Inbound {
         Ok(())
     }
     /// The answer fits any socket buffer, so one write does; a peer that is gone will not miss it.
-    fn greet(&mut self, me: &Greeting, view: Option<&ClusterView>, location_for: Option<Sender>) {
+    fn greet(&mut self, me: &Greeting, view: Option<&View>, location_for: Option<Sender>) {
         let mut bytes = Vec::new();
         Frame::encode(&mut bytes, 0, |bytes| me.hello(view).encode(bytes));
         if let Some(to) = location_for {

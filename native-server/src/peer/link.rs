@@ -19,7 +19,7 @@ use kvorum_core::control::Greeted;
 use kvorum_core::message::{
     ControlMessage, DataMessage, Frame, Hello, LARGE_BYTES_MIN, PeerMessage, encode_frames, split_frame,
 };
-use kvorum_core::ring::{ClusterView, Member};
+use kvorum_core::ring::{Member, View};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -214,7 +214,7 @@ impl Link {
     }
 
     /// Ends the connection if the node that answers lacks the protocol of this view.
-    pub fn follow_protocol(&mut self, now: Micros, view: &ClusterView) -> Change {
+    pub fn follow_protocol(&mut self, now: Micros, view: &View) -> Change {
         match self.hello.as_ref().is_some_and(|hello| is_outdated(hello, view)) {
             true => self.fail(now, "it runs an older kvorum"),
             false => Change::None,
@@ -374,7 +374,7 @@ impl Link {
     }
     /// Moves those messages to the queue, once it is known who answers.
     #[inline]
-    pub fn release_addressed(&mut self, now: Micros, view: Option<&ClusterView>) {
+    pub fn release_addressed(&mut self, now: Micros, view: Option<&View>) {
         if self.addressed.is_empty() || !self.is_up() {
             return;
         }
@@ -506,7 +506,7 @@ impl Link {
         Change::Down
     }
     /// The socket said something.
-    pub fn ready(&mut self, now: Micros, view: Option<&ClusterView>, scratch: &mut [u8]) -> Change {
+    pub fn ready(&mut self, now: Micros, view: Option<&View>, scratch: &mut [u8]) -> Change {
         if let State::Greeting { stream, is_connected: is_connected @ false, .. } = &mut self.state {
             match stream.is_connected() {
                 Ok(true) => {}
@@ -565,7 +565,7 @@ impl Link {
         (self.state, self.hello) = (State::Idle { retry_at: now }, None);
     }
     /// After its hello a peer sends only notes here.
-    fn read(&mut self, now: Micros, view: Option<&ClusterView>, scratch: &mut [u8]) -> Change {
+    fn read(&mut self, now: Micros, view: Option<&View>, scratch: &mut [u8]) -> Change {
         let mut change = Change::None;
         while let Some(stream) = self.stream() {
             let taken = match stream.read(scratch) {
@@ -591,7 +591,7 @@ impl Link {
         change
     }
     /// Takes the whole frames in `input`. `Err` says why the connection cannot go on.
-    fn frames(&mut self, now: Micros, view: Option<&ClusterView>) -> Result<Change, String> {
+    fn frames(&mut self, now: Micros, view: Option<&View>) -> Result<Change, String> {
         let (input, mut at, mut change) = (std::mem::take(&mut self.input), 0, Change::None);
         while let Some((frame, used)) = split_frame(&input[at..]).map_err(|_| NO_HELLO)? {
             at += used;
@@ -628,7 +628,7 @@ impl Link {
         &mut self,
         now: Micros,
         location: &Location,
-        view: Option<&ClusterView>,
+        view: Option<&View>,
     ) -> Result<Change, String> {
         let mut change = Change::None;
         if let Some(detour) = self.route.detour().filter(|_| !self.is_up()) {
@@ -657,7 +657,7 @@ impl Link {
         }
     }
     /// The hello is accepted: messages flow from now on.
-    fn greeted(&mut self, now: Micros, view: Option<&ClusterView>) -> Change {
+    fn greeted(&mut self, now: Micros, view: Option<&View>) -> Change {
         self.complaint.clear();
         self.problem.clear();
         let state = std::mem::replace(&mut self.state, State::Idle { retry_at: now });

@@ -8,7 +8,7 @@ use crate::shared::member_states::others;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::control::Greeted;
 use kvorum_core::message::{ControlMessage, PeerMessage};
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 use mio::{Interest, Registry, Token};
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -90,7 +90,7 @@ impl Links {
         place
     }
     /// The cluster looks like this now: a link for each other member, none for those that went.
-    pub fn set_view(&mut self, now: Micros, view: &ClusterView) {
+    pub fn set_view(&mut self, now: Micros, view: &View) {
         self.me.addresses.follow(&view.topology);
         self.me.reach.follow(&view.topology);
         self.book_version = 0;
@@ -202,7 +202,7 @@ impl Links {
         is_queued
     }
     /// Writes all that was queued in this turn.
-    pub fn flush(&mut self, now: Micros, view: Option<&ClusterView>) {
+    pub fn flush(&mut self, now: Micros, view: Option<&View>) {
         while let Some(place) = self.dirty.pop() {
             let Some(link) = self.links.get_mut(place).and_then(Option::as_mut) else { continue };
             link.is_dirty = false;
@@ -218,7 +218,7 @@ impl Links {
         }
     }
     /// The socket of a link said something.
-    pub fn ready(&mut self, now: Micros, place: usize, view: Option<&ClusterView>, scratch: &mut [u8]) {
+    pub fn ready(&mut self, now: Micros, place: usize, view: Option<&View>, scratch: &mut [u8]) {
         let Some(link) = self.links.get_mut(place).and_then(Option::as_mut) else { return };
         let change = link.ready(now, view, scratch);
         if link.is_up() && !link.is_dirty {

@@ -3,7 +3,7 @@
 
 use kvorum_core::base::MemberId;
 use kvorum_core::message::Protocols;
-use kvorum_core::ring::{ClusterView, Topology};
+use kvorum_core::ring::{Topology, View};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -113,7 +113,7 @@ impl Reach {
         state.contacts.retain(|store, contact| contact.counts != [0, 0] || is_member(*store));
     }
     /// Who answers at `now`.
-    pub fn answers(&self, view: &ClusterView, now: Instant) -> Answers {
+    pub fn answers(&self, view: &View, now: Instant) -> Answers {
         let mut state = self.state();
         let Some(start_end) = state.start_end else {
             return Answers { is_starting: true, ..Answers::default() };

@@ -10,7 +10,7 @@ use kvorum_core::command::{Origin, Polls, RunningTask};
 use kvorum_core::control::Input as ControlInput;
 use kvorum_core::data::{Input, Op, Presence, Refusal, Reply, Request, RequestId, Since};
 use kvorum_core::node::shard_of;
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 use mio::Poll;
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -30,7 +30,7 @@ pub struct Context<'a> {
     /// A client's socket was read since then.
     pub is_now_stale: bool,
     /// `None` until the node is a member.
-    pub view: Option<Arc<ClusterView>>,
+    pub view: Option<Arc<View>>,
     pub view_version: u64,
     pub polls: Polls,
     pub out: Outbox,

@@ -8,7 +8,7 @@ use crate::command::{
 };
 use kvorum_core::base::Now;
 use kvorum_core::node::Preflight;
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
@@ -20,7 +20,7 @@ impl NodeFacts for Context<'_> {
     fn is_loading(&self) -> bool {
         self.shared.loading.borrow().is_some()
     }
-    fn view(&self) -> Option<&Arc<ClusterView>> {
+    fn view(&self) -> Option<&Arc<View>> {
         self.view.as_ref()
     }
     fn why_unavailable(&self) -> Option<&'static str> {

@@ -6,7 +6,7 @@ use super::options::{Addresses, ServerOptions};
 use crate::shared::access::{Access, DEFAULT};
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::node::mode_of;
-use kvorum_core::ring::{ClusterView, Durability, Mode};
+use kvorum_core::ring::{Durability, Mode, View};
 use kvorum_core::version::Resolve;
 use std::collections::BTreeSet;
 
@@ -77,10 +77,10 @@ pub fn on_this_node(options: &ServerOptions, addresses: Addresses, disk_bytes: O
 }
 
 /// The warnings about founding flags that differ from what the cluster has.
-pub fn in_cluster(options: &ServerOptions, view: &ClusterView) -> Vec<String> {
+pub fn in_cluster(options: &ServerOptions, view: &View) -> Vec<String> {
     let Some(first) = view.topology.keyspace(KeyspaceId(0)) else { return Vec::new() };
-    let (birth, placement) = (options.birth(0), view.extension.settings.placement);
-    let (is_strong, is_single) = (first.mode == Mode::Strong, view.extension.is_single(first.id));
+    let (birth, placement) = (options.birth(0), view.topology.settings.placement);
+    let (is_strong, is_single) = (first.mode == Mode::Strong, view.topology.is_single(first.id));
     let fixed = |has: String, way: &str| {
         format!(
             "the cluster was created with {has}, which cannot be changed. Leave the flag out, or create a new cluster with it \
@@ -89,7 +89,7 @@ pub fn in_cluster(options: &ServerOptions, view: &ClusterView) -> Vec<String> {
     };
     let alterable = |flag: &str, has: String| {
         let others =
-            if view.extension.settings.standalone { ", and likewise for the other databases" } else { "" };
+            if view.topology.settings.standalone { ", and likewise for the other databases" } else { "" };
         format!(
             "it counts only when the cluster is created, and database 0 has --{flag} {has}. Leave the flag out, or run \
              `kvorum keyspace alter 0 --{flag} {}`{others}",
@@ -107,7 +107,7 @@ pub fn in_cluster(options: &ServerOptions, view: &ClusterView) -> Vec<String> {
         "mode" if options.mode.name() != mode_of(view) => {
             Some(fixed(format!("--mode {}", mode_of(view)), BY_EXPORT))
         }
-        "single" if birth.is_single && !is_single && !view.extension.was_single(first.id) => {
+        "single" if birth.is_single && !is_single && !view.topology.was_single(first.id) => {
             Some(fixed("a database 0 that is not single".into(), BY_EXPORT))
         }
         "single" if !birth.is_single && is_single => {

@@ -64,7 +64,6 @@ fn load(backup: &Backup, root: &Path, shards: Option<u8>) -> Result<Manifest, St
     let mut data = DataDir::for_restore(root, shards, random()?)?;
     let kept = Control::restored(
         Topology { users: Users::with_secret(&backup.topology.users)?, ..backup.topology.clone() },
-        backup.manifest.extension(),
         data.store,
         new_lineage(random()?),
     );

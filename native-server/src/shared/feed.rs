@@ -3,7 +3,7 @@
 //! A client registers first, and then checks that the feed is live. A shard whose feed breaks says so first, and then disconnects all who
 //! are registered. So no client relies on a broken feed.
 
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 use kvorum_core::value::EventClasses;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering::SeqCst};
 
@@ -18,8 +18,8 @@ pub enum Demand {
 
 /// The cluster's `notify-keyspace-events`.
 #[inline]
-pub fn event_classes(view: Option<&std::sync::Arc<ClusterView>>) -> EventClasses {
-    EventClasses(view.map_or(0, |view| view.extension.settings.keyspace_events))
+pub fn event_classes(view: Option<&std::sync::Arc<View>>) -> EventClasses {
+    EventClasses(view.map_or(0, |view| view.topology.settings.keyspace_events))
 }
 
 /// See the module.

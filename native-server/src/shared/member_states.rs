@@ -7,7 +7,7 @@ use super::pubsub::{Channels, Counts};
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, MemberId, PartitionId};
 use kvorum_core::data::KeyCount;
-use kvorum_core::ring::{ClusterView, Liveness, Member, View, source_of};
+use kvorum_core::ring::{Liveness, Member, View, source_of};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -40,12 +40,12 @@ pub struct SentinelPort {
 pub type KeyCounts = BTreeMap<KeyspaceId, KeyCount>;
 
 /// Whether the members tell each other their subscribers and keys. Scripts and Sentinel ports are told in any mode.
-pub fn is_one_server(view: &ClusterView) -> bool {
-    view.extension.settings.standalone && view.topology.members.len() > 1
+pub fn is_one_server(view: &View) -> bool {
+    view.topology.settings.standalone && view.topology.members.len() > 1
 }
 
 /// Whether a member is neither down nor out of this node's reach.
-pub fn is_reachable(view: &ClusterView, member: MemberId) -> bool {
+pub fn is_reachable(view: &View, member: MemberId) -> bool {
     view.liveness_of(member) != Liveness::Down && !view.unreachable.contains(&member)
 }
 
@@ -55,20 +55,20 @@ pub fn others(view: &View) -> impl Iterator<Item = &Member> {
 }
 
 /// In how many of the partitions of a keyspace a member has all keys.
-pub fn held_count(view: &ClusterView, member: MemberId, keyspace: KeyspaceId) -> usize {
+pub fn held_count(view: &View, member: MemberId, keyspace: KeyspaceId) -> usize {
     if view.topology.member(member).is_none_or(|member| member.refilling) {
         return 0;
     }
     let is_owner = |id: &PartitionId| view.partition(*id).is_some_and(|state| state.owners.contains(&member));
-    match view.extension.is_single(keyspace) {
+    match view.topology.is_single(keyspace) {
         true => usize::from(is_owner(&source_of(keyspace))),
         false => view.partitions_of(keyspace).filter(is_owner).count(),
     }
 }
 
 /// Whether a member has all keys of a keyspace.
-pub fn holds(view: &ClusterView, member: MemberId, keyspace: KeyspaceId) -> bool {
-    let all = if view.extension.is_single(keyspace) { 1 } else { view.partitions_of(keyspace).count() };
+pub fn holds(view: &View, member: MemberId, keyspace: KeyspaceId) -> bool {
+    let all = if view.topology.is_single(keyspace) { 1 } else { view.partitions_of(keyspace).count() };
     held_count(view, member, keyspace) == all
 }
 
@@ -109,7 +109,7 @@ impl MemberStates {
     }
 
     /// Takes a new view, before any data thread has it.
-    pub fn follow(&self, view: &ClusterView) {
+    pub fn follow(&self, view: &View) {
         let mut members = self.members();
         for (id, _) in members.extract_if(.., |id, _| view.topology.member(*id).is_none()) {
             self.channels.remote.forget(id);
@@ -163,7 +163,7 @@ impl MemberStates {
     }
 
     /// Completes this node's own counts of the keyspaces that it does not hold whole.
-    pub fn add_keyspaces(&self, view: &ClusterView, counts: &mut KeyCounts) {
+    pub fn add_keyspaces(&self, view: &View, counts: &mut KeyCounts) {
         let members = self.members();
         for id in
             view.topology.keyspaces.iter().map(|keyspace| keyspace.id).filter(|id| !holds(view, view.me, *id))
@@ -173,7 +173,7 @@ impl MemberStates {
                 let (counts, at) = state.keyspaces.as_ref()?;
                 Some((!state.is_reachable, aged(*counts.get(&id)?, at.elapsed())))
             };
-            if view.extension.is_single(id) {
+            if view.topology.is_single(id) {
                 let owners = others(view).filter(|member| holds(view, member.id, id));
                 let best = owners.filter_map(told).min_by_key(|(is_stale, _)| *is_stale);
                 counts.extend(best.map(|(_, count)| (id, count)));

@@ -8,7 +8,7 @@ use crate::command::answer::Answer;
 use crate::command::reply::{Encoded, Protocol, Replies};
 use crate::command::session::Session;
 use crate::data::Op;
-use crate::ring::ClusterView;
+use crate::ring::View;
 use alloc::{boxed::Box, collections::VecDeque, vec::Vec};
 use core::ops::DerefMut;
 
@@ -230,7 +230,7 @@ impl<L, B: Buffer> Answers<L, B> {
         driver: &mut impl Driver<Label = L>,
         sequence: u32,
         bytes: usize,
-        encode: impl FnOnce(Option<&Answer>, Option<&ClusterView>, &mut Replies<'_>),
+        encode: impl FnOnce(Option<&Answer>, Option<&View>, &mut Replies<'_>),
     ) -> Option<(KeyAccess, u32)> {
         let index = self.index_of(sequence);
         let slot = self.slots.get_mut(index)?;

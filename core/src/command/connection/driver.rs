@@ -13,7 +13,7 @@ use crate::command::reply::Encoded;
 use crate::command::session::Session;
 use crate::command::task::Task;
 use crate::data::{Op, Reply, Request, Since};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use crate::value::Difference;
 use alloc::vec::Vec;
 
@@ -63,7 +63,7 @@ pub trait Driver: Limits {
     type Label: Label;
 
     /// The session of the client, and the view of the node if that is a member.
-    fn session_and_view(&mut self) -> (&mut Session, Option<&ClusterView>);
+    fn session_and_view(&mut self) -> (&mut Session, Option<&View>);
 
     /// The first of the two.
     #[inline(always)]

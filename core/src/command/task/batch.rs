@@ -8,7 +8,7 @@ use crate::command::publication::Publication;
 use crate::command::publication::encoded_count;
 use crate::command::reply::{Protocol, Replies};
 use crate::data::{Op, Reply};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use alloc::collections::VecDeque;
 use alloc::{boxed::Box, vec, vec::Vec};
 use slab::Slab;
@@ -192,7 +192,7 @@ impl Batch {
         is_certain
     }
     /// Appends the answer to `EXEC`.
-    pub fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
+    pub fn encode(&self, view: Option<&View>, out: &mut Replies<'_>) {
         out.array(self.steps.len());
         for step in &self.steps {
             match step {

@@ -6,7 +6,7 @@ use crate::command::cluster_client::moved;
 use crate::command::error::{CommandError, err};
 use crate::command::reply::Replies;
 use crate::data::{Blocked, Ending, Op, Refusal, Reply};
-use crate::ring::{ClusterView, slot_of};
+use crate::ring::{View, slot_of};
 use crate::value::{Call, Waiting};
 use alloc::sync::Arc;
 
@@ -109,7 +109,7 @@ impl Blocking {
     pub fn closes(&self) -> bool {
         self.interruption == Some(Interruption::Close) && self.ending() == Some(&Ending::Unblocked)
     }
-    pub(super) fn encode(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
+    pub(super) fn encode(&self, view: Option<&View>, out: &mut Replies<'_>) {
         match (self.ending(), self.interruption) {
             (Some(Ending::Answered(response)), _) => encode(response, out),
             (Some(Ending::Refused(refusal)), _) => refuse(refusal, view, out),
@@ -122,7 +122,7 @@ impl Blocking {
         }
     }
 
-    fn redirect(&self, view: Option<&ClusterView>, out: &mut Replies<'_>) {
+    fn redirect(&self, view: Option<&View>, out: &mut Replies<'_>) {
         let slot = slot_of(self.call.key().map_or(&[], |key| key));
         match view.and_then(|view| view.slot_map.as_ref()?.redirection(slot)) {
             Some(master) => {

@@ -4,7 +4,7 @@
 use crate::command::answer::{Moment, refusal_message, refuse};
 use crate::command::reply::Replies;
 use crate::data::{Expiry, Op, Refusal, Reply};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use crate::value::{Call, Held, Kind, Response, Version, version_text};
 use alloc::{format, vec, vec::Vec};
 use bytes::Bytes;
@@ -94,12 +94,7 @@ impl Rename {
         Ok(())
     }
     /// Appends the answer. Once the target is written, a refusal must not say that nothing was done.
-    pub(super) fn encode(
-        &self,
-        refusal: Option<&Refusal>,
-        view: Option<&ClusterView>,
-        out: &mut Replies<'_>,
-    ) {
+    pub(super) fn encode(&self, refusal: Option<&Refusal>, view: Option<&View>, out: &mut Replies<'_>) {
         match (refusal, self.state) {
             (Some(refusal), _) if self.copy_count == 0 => refuse(refusal, view, out),
             (Some(refusal), _) => {

@@ -6,7 +6,7 @@
 
 use crate::base::{KeyspaceId, PartitionId};
 use crate::data::{Op, Page, PageEntry};
-use crate::ring::{ClusterView, source_of, targets_of};
+use crate::ring::{View, source_of, targets_of};
 use crate::value::{cursor_of, hash_at};
 use alloc::collections::VecDeque;
 use alloc::{sync::Arc, vec, vec::Vec};
@@ -111,11 +111,11 @@ impl ScanWalk {
     }
 
     /// The same in the partitions in which a keyspace has keys.
-    pub fn within(self, view: &ClusterView, keyspace: KeyspaceId) -> ScanWalk {
-        if view.extension.was_single(keyspace) {
+    pub fn within(self, view: &View, keyspace: KeyspaceId) -> ScanWalk {
+        if view.topology.was_single(keyspace) {
             return self.among(view.partitions_of(keyspace).collect(), 0);
         }
-        if !view.extension.is_single(keyspace) {
+        if !view.topology.is_single(keyspace) {
             return self;
         }
         // A cursor behind the source may come from a node that knows of a switch. Only the source can say that it has ended.

@@ -2,7 +2,7 @@
 
 use crate::base::{MemberId, Reader, checksum};
 use crate::control::config::Config;
-use crate::ring::{Ancestry, Extension, Topology};
+use crate::ring::{Ancestry, Topology};
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
 
@@ -10,7 +10,6 @@ use bytes::Bytes;
 #[derive(Debug, Clone)]
 pub(crate) struct Current {
     pub topology: Arc<Topology>,
-    pub extension: Arc<Extension>,
     pub bytes: Bytes,
     pub ancestry: Ancestry,
     pub me: MemberId,
@@ -20,7 +19,6 @@ pub(crate) struct Current {
 #[derive(Debug, Clone)]
 pub(crate) struct Learned {
     pub topology: Arc<Topology>,
-    pub extension: Arc<Extension>,
     pub bytes: Bytes,
     pub me: MemberId,
     /// Its version in the durable state.
@@ -47,16 +45,16 @@ pub(crate) fn number_in(config: &Config, topology: &Topology) -> Result<MemberId
 }
 
 /// Returns the bytes that voters decide on and that members store.
-pub(crate) fn encoded(topology: &Topology, extension: &Extension) -> Bytes {
+pub(crate) fn encoded(topology: &Topology) -> Bytes {
     let mut bytes = Vec::new();
-    topology.encode_extended(extension, &mut bytes);
+    topology.encode(&mut bytes);
     bytes.into()
 }
 
 /// Decodes such bytes. Returns `None` if they are damaged, or if more bytes follow.
-pub(crate) fn decoded(bytes: &[u8]) -> Option<(Topology, Extension)> {
+pub(crate) fn decoded(bytes: &[u8]) -> Option<Topology> {
     let mut r = Reader::new(bytes);
-    let decided = Topology::decode_extended(&mut r).ok()?;
+    let decided = Topology::decode(&mut r).ok()?;
     r.finish().ok()?;
     Some(decided)
 }
@@ -67,6 +65,6 @@ pub(crate) fn hash_of(bytes: &[u8]) -> u64 {
 }
 
 /// Returns the place of a topology with those bytes in its history.
-pub(crate) fn ancestry(topology: &Topology, extension: &Extension, bytes: &[u8]) -> Ancestry {
-    Ancestry { epoch: topology.epoch, hash: hash_of(bytes), ancestors: extension.ancestors.clone() }
+pub(crate) fn ancestry(topology: &Topology, bytes: &[u8]) -> Ancestry {
+    Ancestry { epoch: topology.epoch, hash: hash_of(bytes), ancestors: topology.ancestors.clone() }
 }

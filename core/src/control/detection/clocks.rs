@@ -65,7 +65,7 @@ impl Clocks {
         };
         self.offsets_ms().filter(is_apart).map(|(member, _)| member).collect()
     }
-    /// The readings for [`crate::ring::ClusterView::clocks`].
+    /// The readings for [`crate::ring::View::clocks`].
     pub fn offsets_ms(&self) -> impl Iterator<Item = (MemberId, i64)> + '_ {
         self.offsets_ms.iter().map(|(member, offset_ms)| (*member, *offset_ms))
     }

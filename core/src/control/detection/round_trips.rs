@@ -29,7 +29,7 @@ impl RoundTrips {
         }
     }
 
-    /// For [`crate::ring::ClusterView::round_trips`].
+    /// For [`crate::ring::View::round_trips`].
     pub fn of_far_members(&self) -> impl Iterator<Item = (MemberId, Micros)> + '_ {
         self.trips.iter().map(|(member, trips)| (*member, trips.told)).filter(|(_, trip)| *trip > Micros(0))
     }

@@ -12,7 +12,7 @@ use super::evolution::MEMBER_COUNT_MAX;
 use crate::base::VecMap;
 use crate::base::{Bug, MemberId, Micros, Random, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::{Extension, Member, Topology};
+use crate::ring::{Member, Topology};
 use alloc::{format, string::String, vec::Vec};
 
 /// A request that is not repeated for so long is over.
@@ -99,7 +99,7 @@ impl Admission {
         &mut self,
         now: Micros,
         request: JoinRequest,
-        (topology, extension, me): (&Topology, &Extension, MemberId),
+        (topology, me): (&Topology, MemberId),
         vote: Vote,
         is_down: impl Fn(MemberId) -> bool,
     ) -> Answer {
@@ -112,9 +112,7 @@ impl Admission {
             Some(member) if request.describes(member) => return Answer::Welcome,
             Some(member) if member.store == request.store => {}
             Some(member) if member.id == me => return Answer::Refuse(taken(member)),
-            Some(member)
-                if vote == Vote::Open && is_frozen(&extension.voters_of(topology), member.id, me) =>
-            {
+            Some(member) if vote == Vote::Open && is_frozen(&topology.voters(), member.id, me) => {
                 return Answer::Refuse(frozen(member));
             }
             Some(_) => {}

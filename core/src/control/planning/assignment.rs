@@ -3,7 +3,7 @@
 use super::admission::TEXT_BYTES_MAX;
 use super::departure::{self, Basis, Departure, DeparturePlan, Leave, Obstacle};
 use crate::base::MemberId;
-use crate::ring::{ClusterView, Liveness, Member, Topology};
+use crate::ring::{Liveness, Member, Topology, View};
 use alloc::{format, string::String};
 
 /// What is to hold for a member.
@@ -96,7 +96,7 @@ impl Assignment {
         if is_down(member.id) { remove.obstacle(topology, is_down) } else { None }
     }
     /// What follows from it, as far as a node can tell by its view.
-    pub fn plan(&self, view: &ClusterView) -> Result<DeparturePlan, Obstacle> {
+    pub fn plan(&self, view: &View) -> Result<DeparturePlan, Obstacle> {
         let topology = &*view.topology;
         let is_down = |id| view.liveness_of(id) == Liveness::Down;
         let is_under_way = self.is_done(topology);
@@ -141,27 +141,27 @@ mod tests {
     use crate::ring::fixture;
     use alloc::sync::Arc;
 
-    fn plan(view: &ClusterView, member: u16, what: Assigned) -> Result<DeparturePlan, String> {
+    fn plan(view: &View, member: u16, what: Assigned) -> Result<DeparturePlan, String> {
         Assignment::new(MemberId(member), what).plan(view).map_err(|obstacle| obstacle.why)
     }
 
     #[test]
     fn a_successor_gets_what_the_other_held_and_a_zone_moves_what_it_must() {
-        let mut view = ClusterView::plain(fixture::view(4, 3));
+        let mut view = fixture::view(4, 3);
         let held = view.topology.partitions.iter().filter(|state| state.owners.contains(&MemberId(1)));
         let replaced = plan(&view, 1, Assigned::Successor("n9".into())).unwrap();
         assert_eq!((replaced.moved as usize, replaced.staying, replaced.copies), (held.count(), 4, 3));
         let mut topology = (*view.topology).clone();
         topology.members[0].zone = "a".into();
-        view.view.topology = Arc::new(topology);
+        view.topology = Arc::new(topology);
         assert_eq!(plan(&view, 1, Assigned::Zone("b".into())).unwrap().moved, 0);
         assert!(plan(&view, 1, Assigned::Zone("a".into())).unwrap().moved > 0);
     }
 
     #[test]
     fn what_cannot_be_assigned_is_said() {
-        let mut view = ClusterView::plain(fixture::view(4, 3));
-        let why = |view: &ClusterView, member, name: &str| {
+        let mut view = fixture::view(4, 3);
+        let why = |view: &View, member, name: &str| {
             plan(view, member, Assigned::Successor(name.into())).unwrap_err()
         };
         assert!(why(&view, 9, "n5").contains("not a member"));
@@ -169,9 +169,9 @@ mod tests {
         let mut topology = (*view.topology).clone();
         topology.members[0].successor = "n5".into();
         topology.members[2].refilling = true;
-        view.view.topology = Arc::new(topology);
+        view.topology = Arc::new(topology);
         assert!(why(&view, 1, "n5").contains("set to replace n0"));
-        view.view.liveness = alloc::vec![(MemberId(1), Liveness::Down)];
+        view.liveness = alloc::vec![(MemberId(1), Liveness::Down)];
         assert!(why(&view, 1, "n6").contains("writes may be lost"));
     }
 }

@@ -4,7 +4,7 @@
 use super::forecast::{self, DiskForecast, Shift};
 use super::moves::seats;
 use crate::base::{KeyspaceId, MemberId, Writer, checksum, checksum_seeded};
-use crate::ring::{Claim, ClusterView, Disks, Liveness, Member, Topology};
+use crate::ring::{Claim, Disks, Liveness, Member, Topology, View};
 use alloc::{format, string::String, vec::Vec};
 use serde::Serialize;
 
@@ -141,7 +141,7 @@ impl Departure {
         }
     }
     /// What follows from it, as far as a node can tell by its view.
-    pub fn plan(&self, view: &ClusterView) -> Result<DeparturePlan, Obstacle> {
+    pub fn plan(&self, view: &View) -> Result<DeparturePlan, Obstacle> {
         let topology = &*view.topology;
         let is_down = |id| view.liveness_of(id) == Liveness::Down;
         let is_under_way = self.is_under_way(topology);
@@ -163,7 +163,7 @@ impl Departure {
 
 impl DeparturePlan {
     /// What follows when a member leaves, whether it can now or not.
-    pub fn without(view: &ClusterView, member: MemberId) -> DeparturePlan {
+    pub fn without(view: &View, member: MemberId) -> DeparturePlan {
         let mut next = (*view.topology).clone();
         next.members.iter_mut().filter(|it| it.id == member).for_each(|it| it.leaving = true);
         DeparturePlan::between(view, &next, false)
@@ -180,10 +180,10 @@ impl DeparturePlan {
     }
 
     /// What follows when the members of the topology in force become those of the next.
-    pub(super) fn between(view: &ClusterView, next: &Topology, is_under_way: bool) -> DeparturePlan {
+    pub(super) fn between(view: &View, next: &Topology, is_under_way: bool) -> DeparturePlan {
         let (topology, claimants) = (&*view.topology, next.claimants());
         let n = topology.keyspace(KeyspaceId(0)).map_or(1, |keyspace| usize::from(keyspace.n));
-        let Claim { owners, report } = view.extension.settings.placement.place(&seats(next), next);
+        let Claim { owners, report } = view.topology.settings.placement.place(&seats(next), next);
         let needed = topology.keyspaces.iter().map(|keyspace| usize::from(keyspace.r.max(keyspace.w))).max();
         let (staying, copies) = (claimants.members.len(), n.min(claimants.members.len()));
         DeparturePlan {
@@ -203,7 +203,7 @@ impl DeparturePlan {
 }
 
 /// Nothing can be decided without a majority of the voters.
-pub(super) fn voters_obstacle(view: &ClusterView, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
+pub(super) fn voters_obstacle(view: &View, is_down: impl Fn(MemberId) -> bool) -> Option<Obstacle> {
     let voters = view.voters();
     let heard = voters.iter().filter(|voter| !is_down(**voter)).count();
     if heard * 2 > voters.len() {
@@ -338,10 +338,10 @@ mod tests {
 
     #[test]
     fn a_plan_says_what_moves_and_how_many_copies_are_left() {
-        let plan = departure(1, Leave::Drain).plan(&ClusterView::plain(fixture::view(3, 3))).unwrap();
+        let plan = departure(1, Leave::Drain).plan(&fixture::view(3, 3)).unwrap();
         assert_eq!((plan.staying, plan.copies, plan.copies_wanted, plan.copies_needed), (2, 2, 3, 2));
         assert_eq!(plan.moved, 0);
-        let plan = departure(1, Leave::Drain).plan(&ClusterView::plain(fixture::view(5, 3))).unwrap();
+        let plan = departure(1, Leave::Drain).plan(&fixture::view(5, 3)).unwrap();
         assert_eq!((plan.staying, plan.copies, plan.at_risk), (4, 3, 0));
         assert!((36..45).contains(&plan.moved), "{plan:?}");
     }
@@ -349,12 +349,12 @@ mod tests {
     #[test]
     fn on_a_ring_the_plan_of_a_replacement_is_that_of_a_join_and_a_leave() {
         use crate::control::planning::assignment::{Assigned, Assignment};
-        let mut view = ClusterView::plain(fixture::view(5, 3));
+        let mut view = fixture::view(5, 3);
         let (ring, mut topology) = (crate::ring::Placement::with_tokens(1), (*view.topology).clone());
         let owners = ring.place(&seats(&topology), &topology).owners;
         topology.partitions.iter_mut().zip(owners).for_each(|(state, owners)| state.owners = owners);
-        view.view.topology = Arc::new(topology);
-        Arc::make_mut(&mut view.extension).settings.placement = ring;
+        view.topology = Arc::new(topology);
+        Arc::make_mut(&mut view.topology).settings.placement = ring;
         let plan = Assignment::new(MemberId(1), Assigned::Successor("n5".into())).plan(&view);
         // n1 has 37 partitions. n5 stands elsewhere on the ring, so the others get copies too.
         assert_eq!(plan.map(|plan| (plan.partitions, plan.moved)), Ok((64, 64)));
@@ -362,27 +362,24 @@ mod tests {
 
     #[test]
     fn who_cannot_leave_hears_why() {
-        let mut view = ClusterView::plain(fixture::view(4, 3));
-        let why = |view: &ClusterView, member, how| {
+        let mut view = fixture::view(4, 3);
+        let why = |view: &View, member, how| {
             departure(member, how).plan(view).map_err(|obstacle| obstacle.why).unwrap_err()
         };
         let remove = Leave::Remove { accept_loss: false };
         assert!(why(&view, 9, Leave::Drain).contains("not a member"));
         assert!(why(&view, 1, remove).contains("answers"));
-        view.view.liveness = alloc::vec![(MemberId(1), Liveness::Down)];
+        view.liveness = alloc::vec![(MemberId(1), Liveness::Down)];
         assert!(why(&view, 1, Leave::Drain).contains("does not answer"));
         assert!(why(&view, 2, Leave::Drain).contains("n1 is down"));
         assert_eq!(departure(1, remove).plan(&view).map(|plan| plan.at_risk), Ok(0));
         // The only other copy of some writes was lost before.
         let mut topology = (*view.topology).clone();
         topology.members[2].refilling = true;
-        view.view.topology = Arc::new(topology);
+        view.topology = Arc::new(topology);
         assert!(why(&view, 1, remove).contains("--accept-loss"));
         let accepted = departure(1, Leave::Remove { accept_loss: true }).plan(&view).unwrap();
         assert!(accepted.at_risk > 0);
-        assert!(
-            why(&ClusterView::plain(fixture::view(1, 1)), 0, Leave::Drain)
-                .contains("no member with complete data")
-        );
+        assert!(why(&fixture::view(1, 1), 0, Leave::Drain).contains("no member with complete data"));
     }
 }

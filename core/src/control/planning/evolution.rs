@@ -21,14 +21,14 @@ use super::learners;
 use super::moves::{former_copies, reclaim};
 use super::newcomers::call_off;
 use super::reports::{Reports, Subject};
-use super::safeguards::extend;
+use super::safeguards;
 use super::setting::Setting;
 use super::sharding;
 use super::users::UsersRequest;
 use super::waiting::{self, RoomRequest, Wish};
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::{Extension, Former, Member, PartitionState, ShardingRequest, Topology, fence};
+use crate::ring::{Former, Member, PartitionState, ShardingRequest, Topology, fence};
 use alloc::vec::Vec;
 
 /// Most members of a cluster.
@@ -62,8 +62,6 @@ pub(crate) struct Requests<'a> {
     pub dead_newcomers: &'a [MemberId],
     /// Learners that have caught up.
     pub caught_up: &'a [MemberId],
-    /// The extension of the topology in force.
-    pub extension: &'a Extension,
     /// A member that is down, and whose writes are all on the other owners.
     pub redundant: Option<MemberId>,
     /// Members that run on old copies of their folders, each with the start in which it found that out.
@@ -102,19 +100,25 @@ impl Requests<'_> {
         state.ready.contains(&member) || self.reports.has(Subject::Transferred(id), member, state.since)
     }
     /// Whether every owner to be has merged the partition.
-    fn can_settle(&self, id: PartitionId, state: &PartitionState) -> bool {
+    fn can_settle(&self, topology: &Topology, id: PartitionId, state: &PartitionState) -> bool {
         let mut new = state.next.iter().filter(|member| state.is_to_merge(**member));
         !state.next.is_empty()
-            && !self.extension.is_learning
-            && !self.extension.is_merging(id)
-            && !self.keeps_owners(id, state)
+            && !topology.is_learning
+            && !topology.is_merging(id)
+            && !self.keeps_owners(topology, id, state)
             && new.all(|member| self.is_ready(id, state, *member))
     }
     /// Whether a former owner may drop the partition: it has handed over, and nobody who answers can still ask it.
-    fn can_release(&self, id: PartitionId, state: &PartitionState, member: MemberId) -> bool {
+    fn can_release(
+        &self,
+        topology: &Topology,
+        id: PartitionId,
+        state: &PartitionState,
+        member: MemberId,
+    ) -> bool {
         self.reports.has(Subject::HandedOver(id), member, state.since)
             && self.put_back.is_empty()
-            && self.extension.to_merge.binary_search(&id).is_err()
+            && topology.to_merge.binary_search(&id).is_err()
             && self.adopted.iter().all(|(_, epoch)| epoch.is_none_or(|epoch| epoch >= state.since))
     }
     /// Whether a refilling member holds everything again.
@@ -139,7 +143,7 @@ impl Requests<'_> {
         }
         if self.sabotage.is(Bug::JoinerCannotDrain)
             && departure.how == Leave::Drain
-            && self.extension.is_gaining(topology, departure.member)
+            && topology.is_gaining(departure.member)
         {
             return false;
         }
@@ -195,13 +199,13 @@ impl Requests<'_> {
     /// Whether new moves wait for a member that has asked to be refilled. Its repair rounds need settled partitions.
     fn awaits_refill(&self, topology: &Topology) -> bool {
         let mut refilling = topology.members.iter().filter(|it| it.refilling && !self.is_down(it.id));
-        refilling.any(|member| self.extension.has_asked_for_refill(topology, member.id))
+        refilling.any(|member| topology.has_asked_for_refill(member.id))
     }
 
     /// The request about room, if it can be decided now.
     fn open_room_request(&self, topology: &Topology) -> Option<&RoomRequest> {
         let is_early = |request: &RoomRequest| request.wish != Wish::Wait && self.awaits_refill(topology);
-        self.room.filter(|request| request.is_open(topology, self.extension) && !is_early(request))
+        self.room.filter(|request| request.is_open(topology) && !is_early(request))
     }
 
     /// Whether this can be decided now.
@@ -214,9 +218,9 @@ impl Requests<'_> {
     }
     /// Whether the settings of a keyspace can change now.
     pub(super) fn can_alter_keyspace(&self, topology: &Topology, request: &KeyspaceRequest) -> bool {
-        !request.is_done(topology, self.extension)
+        !request.is_done(topology)
             && request.obstacle(topology, |id| self.is_down(id)).is_none()
-            && request.sharding_obstacle(self.extension).is_none()
+            && request.sharding_obstacle(topology).is_none()
     }
     /// Whether a member that was away is back and knows what has become of it.
     fn is_back(&self, topology: &Topology, member: &Member) -> bool {
@@ -227,7 +231,7 @@ impl Requests<'_> {
     }
     /// Whether this request would change anything now.
     fn is_admissible(&self, topology: &Topology, request: &JoinRequest) -> bool {
-        let inherits_raise = self.inheritance.is_some_and(|it| it.protocol > self.extension.protocol);
+        let inherits_raise = self.inheritance.is_some_and(|it| it.protocol > topology.protocol);
         match topology.member_named(&request.name) {
             // Nobody knows whether a new folder's node speaks that protocol.
             member if inherits_raise && member.is_none_or(|member| member.store != request.store) => false,
@@ -240,7 +244,7 @@ impl Requests<'_> {
             None => {
                 topology.members.len() < MEMBER_COUNT_MAX
                     && topology.next_member < u16::MAX
-                    && (self.extension.is_learning || !waiting::is_moving(topology))
+                    && (topology.is_learning || !waiting::is_moving(topology))
                     && !self.awaits_refill(topology)
                     && !self.is_early(topology, request)
             }
@@ -267,9 +271,10 @@ pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
     let (mut joint, mut settled, mut releasing, mut released) = (0u32, 0u32, 0u32, 0u32);
     for (id, state) in partitions(topology) {
         joint += u32::from(!state.next.is_empty());
-        settled += u32::from(requests.can_settle(id, state));
+        settled += u32::from(requests.can_settle(topology, id, state));
         releasing += state.releasing.len() as u32;
-        released += state.releasing.iter().filter(|m| requests.can_release(id, state, **m)).count() as u32;
+        released +=
+            state.releasing.iter().filter(|m| requests.can_release(topology, id, state, **m)).count() as u32;
     }
     for (some, all) in [(settled, joint), (released, releasing)] {
         if some > 0 {
@@ -280,8 +285,8 @@ pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
         |member: &Member| requests.can_be_whole(topology, member) || requests.is_back(topology, member);
     if topology.members.iter().any(is_settled)
         || requests.users.iter().any(|request| request.is_open(topology))
-        || requests.settings.iter().any(|setting| setting.is_open(requests.extension))
-        || requests.changes_extension(topology)
+        || requests.settings.iter().any(|setting| setting.is_open(topology))
+        || requests.has_due_safeguards(topology)
         || sharding::is_due(topology, requests)
         || learners::can_promote(topology, requests)
         || requests.raise.is_some()
@@ -292,14 +297,14 @@ pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
 }
 
 /// The topology that follows, or `None` if there is nothing to change.
-pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(Topology, Extension)> {
+pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<Topology> {
     let mut next = topology.clone();
     next.epoch = Epoch(topology.epoch.0.checked_add(1)?);
     for member in topology.members.iter().filter(|member| requests.can_be_whole(topology, member)) {
         set_refilling(&mut next, member.id, false);
     }
     for (id, state) in partitions(topology) {
-        advance(&mut next.partitions[usize::from(id.0)], (id, state), requests, next.epoch);
+        advance(&mut next.partitions[usize::from(id.0)], topology, (id, state), requests, next.epoch);
     }
     for join in requests.joins.iter().filter(|join| requests.is_admissible(topology, &join.request)) {
         come_back(&mut next, &join.request);
@@ -319,43 +324,41 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<(To
             && !departure.is_under_way(topology)
     };
     let is_accepted = requests.accepts_loss || requests.departures.iter().any(is_forced);
-    let mut extension = extend(&mut next, topology, requests, is_accepted);
+    safeguards::decide(&mut next, topology, requests, is_accepted);
     if is_rezoned || is_smaller || is_grown {
-        reclaim(&mut next, &mut extension);
+        reclaim(&mut next);
     } else {
         if let Some(request) = requests.open_room_request(topology) {
-            request.apply(&mut next, &mut extension.waiting);
+            request.apply(&mut next);
         }
-        if !extension.waiting.is_empty() && waiting::is_moving(topology) && !waiting::is_moving(&next) {
-            waiting::claim_again(&mut next, &mut extension);
+        if !next.waiting.is_empty() && waiting::is_moving(topology) && !waiting::is_moving(&next) {
+            waiting::claim_again(&mut next);
         }
     }
     retire(&mut next);
-    learners::decide(&mut next, &mut extension, topology, requests);
-    for setting in requests.settings.iter().filter(|setting| setting.is_open(requests.extension)) {
-        setting.apply(&mut extension);
+    learners::decide(&mut next, topology, requests);
+    for setting in requests.settings.iter().filter(|setting| setting.is_open(topology)) {
+        setting.apply(&mut next);
     }
-    if extension.libraries.last_change() != requests.extension.libraries.last_change() {
-        extension.libraries_epoch = next.epoch;
+    if next.libraries.last_change() != topology.libraries.last_change() {
+        next.libraries_epoch = next.epoch;
     }
-    extension.cluster_ports.retain(|(id, _)| next.member(*id).is_some());
-    sharding::decide(&next, &mut extension, topology, requests, is_accepted);
-    if fence::is_needed((topology, requests.extension), (&next, &extension)) {
+    next.cluster_ports.retain(|(id, _)| next.members.iter().any(|member| member.id == *id));
+    sharding::decide(&mut next, topology, requests, is_accepted);
+    if fence::is_needed(topology, &next) {
         next.partitions.iter_mut().for_each(|state| state.since = next.epoch);
     }
-    extension.former_copies = former_copies(&next, topology, requests.extension);
-    extension.newcomers = requests.next_newcomers((&next, &extension), topology);
-    extension.voters = requests.next_voters(&next, &extension.newcomers);
-    let is_changed = next.members != topology.members
-        || next.partitions != topology.partitions
-        || next.keyspaces != topology.keyspaces
-        || next.users != topology.users
-        || extension != *requests.extension;
+    next.former_copies = former_copies(&next, topology);
+    next.newcomers = requests.next_newcomers(&next, topology);
+    next.voters = requests.next_voters(&next);
+    let epoch = core::mem::replace(&mut next.epoch, topology.epoch);
+    let is_changed = next != *topology;
+    next.epoch = epoch;
     // The raise is a decision of its own, so it neither admits nor takes back a node that nobody has asked.
     if !is_changed {
-        extension.protocol = requests.raise?;
+        next.protocol = requests.raise?;
     }
-    next.check().is_ok().then_some((next, extension))
+    next.check().is_ok().then_some(next)
 }
 
 fn set_refilling(topology: &mut Topology, id: MemberId, refilling: bool) {
@@ -375,11 +378,12 @@ fn set_refilling(topology: &mut Topology, id: MemberId, refilling: bool) {
 /// One partition's step: settle what is ready, release what is handed over, note who is ready.
 fn advance(
     next: &mut PartitionState,
+    topology: &Topology,
     (id, state): (PartitionId, &PartitionState),
     requests: &Requests<'_>,
     epoch: Epoch,
 ) {
-    if requests.can_settle(id, state) {
+    if requests.can_settle(topology, id, state) {
         next.owners = core::mem::take(&mut next.next);
         next.ready.clear();
         let gone = state.owners.iter().chain(&state.releasing);
@@ -390,7 +394,7 @@ fn advance(
         next.since = epoch;
         return;
     }
-    next.releasing.retain(|member| !requests.can_release(id, state, *member));
+    next.releasing.retain(|member| !requests.can_release(topology, id, state, *member));
     if next.since == state.since {
         let new = state.next.iter().filter(|m| state.is_to_merge(**m) && requests.is_ready(id, state, **m));
         next.ready = new.copied().collect();
@@ -553,7 +557,6 @@ mod tests {
                 long_down,
                 dead_newcomers: &[],
                 caught_up: &[],
-                extension: &Extension::default(),
                 redundant: None,
                 inheritance: None,
                 put_back: &[],
@@ -563,7 +566,7 @@ mod tests {
                 raise: None,
                 sabotage: Sabotage::NONE,
             };
-            evolve(&topology, &requests).is_some_and(|(next, _)| next.members[1].is_given_up())
+            evolve(&topology, &requests).is_some_and(|next| next.members[1].is_given_up())
         };
         assert!(!is_given_up(&[]), "it may be back at any moment");
         assert!(is_given_up(&[MemberId(1)]));

@@ -7,7 +7,7 @@
 use super::sharding::after_recovery;
 use crate::base::Reader;
 use crate::control::consensus::decided::ancestry;
-use crate::ring::{Ancestry, Extension, Keyspace, Libraries, Settings, Sharding, Topology};
+use crate::ring::{Ancestry, Keyspace, Libraries, Settings, Sharding, Topology};
 use alloc::{sync::Arc, vec::Vec};
 
 /// The settings of the last topology that this node had in its former lineage.
@@ -16,9 +16,9 @@ pub(crate) struct Inheritance {
     pub ancestry: Ancestry,
     pub keyspaces: Vec<Keyspace>,
     pub users: Vec<u8>,
-    /// See [`Extension::single`].
+    /// See [`Topology::single`].
     pub single: u16,
-    /// See [`Extension::spread`].
+    /// See [`Topology::spread`].
     pub spread: u16,
     pub sharding: Option<Sharding>,
     pub settings: Settings,
@@ -30,26 +30,26 @@ pub(crate) struct Inheritance {
 impl Inheritance {
     /// From the bytes of that topology.
     pub fn read(bytes: &[u8]) -> Option<Inheritance> {
-        let (topology, extension) = Topology::decode_extended(&mut Reader::new(bytes)).ok()?;
-        let ancestry = ancestry(&topology, &extension, bytes);
+        let topology = Topology::decode(&mut Reader::new(bytes)).ok()?;
+        let ancestry = ancestry(&topology, bytes);
         Some(Inheritance {
             ancestry,
             keyspaces: topology.keyspaces,
             users: topology.users,
-            single: extension.single,
-            spread: extension.spread,
-            sharding: after_recovery(extension.sharding),
-            settings: extension.settings,
-            libraries: extension.libraries,
-            protocol: extension.protocol,
+            single: topology.single,
+            spread: topology.spread,
+            sharding: after_recovery(topology.sharding),
+            settings: topology.settings,
+            libraries: topology.libraries,
+            protocol: topology.protocol,
         })
     }
     /// Whether the cluster still lacks them. Once its partitions serve, it has settings of its own.
-    pub fn is_open(&self, extension: &Extension) -> bool {
-        !extension.former_lineages.is_empty()
-            && !extension.merging.is_empty()
-            && self.ancestry.epoch > extension.recovered_epoch
+    pub fn is_open(&self, topology: &Topology) -> bool {
+        !topology.former_lineages.is_empty()
+            && !topology.merging.is_empty()
+            && self.ancestry.epoch > topology.recovered_epoch
             // Those of another branch would drop what the founder has.
-            && !self.ancestry.contradicts(extension.recovered_epoch, extension.recovered_hash)
+            && !self.ancestry.contradicts(topology.recovered_epoch, topology.recovered_hash)
     }
 }

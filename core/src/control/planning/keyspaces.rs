@@ -3,7 +3,7 @@
 
 use super::departure::{self, Obstacle};
 use crate::base::MemberId;
-use crate::ring::{CacheLimits, ClusterView, Extension, Keyspace, Liveness, Mode, Topology};
+use crate::ring::{CacheLimits, Keyspace, Liveness, Mode, Topology, View};
 use crate::version::Resolve;
 use alloc::format;
 
@@ -25,9 +25,9 @@ pub struct KeyspaceRequest {
 
 impl KeyspaceRequest {
     /// Whether it is decided already.
-    pub fn is_done(&self, topology: &Topology, extension: &Extension) -> bool {
+    pub fn is_done(&self, topology: &Topology) -> bool {
         topology.keyspace(self.keyspace.id) == Some(&self.keyspace)
-            && extension.settings.limits_of(self.keyspace.id) == self.limits
+            && topology.settings.limits_of(self.keyspace.id) == self.limits
     }
 
     /// What is in the way of it.
@@ -72,8 +72,8 @@ impl KeyspaceRequest {
         departure::obstacle(why)
     }
     /// The copier relies on the durability of its keyspace.
-    pub(super) fn sharding_obstacle(&self, extension: &Extension) -> Option<Obstacle> {
-        extension.stage_of(self.keyspace.id)?.attempt()?;
+    pub(super) fn sharding_obstacle(&self, topology: &Topology) -> Option<Obstacle> {
+        topology.stage_of(self.keyspace.id)?.attempt()?;
         let id = self.keyspace.id.0;
         departure::obstacle(format!(
             "keyspace {id} is being sharded: wait for that, or run `kvorum keyspace shard {id} --cancel`"
@@ -105,21 +105,21 @@ impl KeyspaceRequest {
         })
     }
     /// Whether a node may ask for it, as far as it can tell by its view.
-    pub fn judge(&self, view: &ClusterView) -> Result<(), Obstacle> {
+    pub fn judge(&self, view: &View) -> Result<(), Obstacle> {
         let is_down = |id| view.liveness_of(id) == Liveness::Down;
-        if self.is_done(&view.topology, &view.extension) {
+        if self.is_done(&view.topology) {
             return Ok(());
         }
-        match self.sharding_obstacle(&view.extension).or_else(|| self.obstacle(&view.topology, is_down)) {
+        match self.sharding_obstacle(&view.topology).or_else(|| self.obstacle(&view.topology, is_down)) {
             Some(lasting) if !lasting.is_passing => Err(lasting),
             passing => departure::voters_obstacle(view, is_down).or(passing).map_or(Ok(()), Err),
         }
     }
     /// Decides what a topology has no fields for, if `next` has the rest.
-    pub fn extend(&self, next: &Topology, extension: &mut Extension) {
+    pub fn extend(&self, next: &mut Topology) {
         if next.keyspace(self.keyspace.id) == Some(&self.keyspace) {
-            extension.single |= u16::from(self.is_new && self.is_single) << (self.keyspace.id.0 & 15);
-            extension.settings.set_limits(self.keyspace.id, self.limits);
+            next.single |= u16::from(self.is_new && self.is_single) << (self.keyspace.id.0 & 15);
+            next.settings.set_limits(self.keyspace.id, self.limits);
         }
     }
     /// Decides it.
@@ -147,7 +147,7 @@ mod tests {
         Keyspace { id: KeyspaceId(id), r, w, ..first }
     }
 
-    fn why(view: &ClusterView, keyspace: Keyspace, is_new: bool) -> String {
+    fn why(view: &View, keyspace: Keyspace, is_new: bool) -> String {
         KeyspaceRequest { keyspace, is_new, is_single: false, limits: CacheLimits::default() }
             .judge(view)
             .unwrap_err()
@@ -156,7 +156,7 @@ mod tests {
 
     #[test]
     fn what_a_keyspace_cannot_be_is_said() {
-        let view = ClusterView::plain(fixture::view(3, 3));
+        let view = fixture::view(3, 3);
         assert_eq!(
             KeyspaceRequest {
                 keyspace: keyspace(2, 2, 2),
@@ -209,8 +209,8 @@ mod tests {
     /// With W = 1 a write may be on one owner only. Reads of two would miss it, and so would who counts copies before a removal.
     #[test]
     fn what_was_written_with_fewer_copies_is_waited_for() {
-        let mut view = ClusterView::plain(fixture::view(3, 3));
-        let relies = |view: &ClusterView, r, w| {
+        let mut view = fixture::view(3, 3);
+        let relies = |view: &View, r, w| {
             KeyspaceRequest {
                 keyspace: keyspace(0, r, w),
                 is_new: false,
@@ -224,7 +224,7 @@ mod tests {
             "fewer, or none that a read relies on"
         );
         assert!(relies(&view, 1, 3) && relies(&view, 2, 3));
-        view.view.liveness = alloc::vec![(MemberId(2), Liveness::Down)];
+        view.liveness = alloc::vec![(MemberId(2), Liveness::Down)];
         assert!(why(&view, keyspace(0, 1, 3), false).contains("n2 may hold the only copy"));
         assert_eq!(
             KeyspaceRequest {

@@ -4,7 +4,7 @@
 //!  stable ── a new owner ──▶ learning ── all have caught up ──▶ joint ── all are ready ──▶ stable
 //! ```
 //!
-//! One flag, [`Extension::is_learning`], stands for all moving partitions. With one for each, a joiner would own
+//! One flag, [`Topology::is_learning`], stands for all moving partitions. With one for each, a joiner would own
 //! the empty ones at once, and its death could no longer be made good by calling the join off.
 //!
 //! Safety does not rest on what learners say. After their promotion they take over the votes of the old owners,
@@ -14,7 +14,7 @@
 
 use super::evolution::{Requests, partitions};
 use crate::base::{Bug, MemberId, Micros, ShardIndex, VecMap};
-use crate::ring::{Extension, PartitionState, Topology};
+use crate::ring::{PartitionState, Topology};
 use alloc::vec::Vec;
 
 /// A shard's word that it has caught up counts for so long.
@@ -67,10 +67,10 @@ pub(super) fn can_promote(topology: &Topology, requests: &Requests<'_>) -> bool 
     // newcomer is called off.
     let can_spare = |state: &PartitionState, learner: MemberId| {
         requests.is_down(learner)
-            && !requests.extension.newcomers.contains(&learner)
+            && !topology.newcomers.contains(&learner)
             && state.next.iter().filter(|it| !requests.is_down(**it)).count() > state.next.len() / 2
     };
-    requests.extension.is_learning
+    topology.is_learning
         && topology.partitions.iter().all(|state| {
             learners_of(state)
                 .all(|learner| requests.caught_up.contains(&learner) || can_spare(state, learner))
@@ -79,12 +79,7 @@ pub(super) fn can_promote(topology: &Topology, requests: &Requests<'_>) -> bool 
 
 /// Sets the flag of `next`, which follows `topology`. If that changes it, other members vote in all partitions
 /// that move, so what was promised or taken over there is void.
-pub(super) fn decide(
-    next: &mut Topology,
-    extension: &mut Extension,
-    topology: &Topology,
-    requests: &Requests<'_>,
-) {
+pub(super) fn decide(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) {
     let (mut has_learners, mut has_new_ones) = (false, false);
     for ((_, state), before) in partitions(next).zip(&topology.partitions) {
         has_learners |= learners_of(state).next().is_some();
@@ -92,12 +87,12 @@ pub(super) fn decide(
     }
     // A member that this decision changes may have lost what it had caught up with.
     let is_promoted = can_promote(topology, requests) && next.members == topology.members;
-    let goes_on = requests.extension.is_learning && has_learners && !is_promoted;
+    let goes_on = topology.is_learning && has_learners && !is_promoted;
     // A learner has nearly always got the steps that it would inherit, which would hide the second bug.
     let may_learn =
         !requests.sabotage.is(Bug::JoinerVotesAtOnce) && !requests.sabotage.is(Bug::VotesNotInherited);
-    extension.is_learning = goes_on || (has_new_ones && may_learn);
-    if extension.is_learning != requests.extension.is_learning {
+    next.is_learning = goes_on || (has_new_ones && may_learn);
+    if next.is_learning != topology.is_learning {
         for state in next.partitions.iter_mut().filter(|state| !state.next.is_empty()) {
             state.since = next.epoch;
             state.ready.clear();

@@ -11,7 +11,7 @@
 //! - `moves` turns a claim into moves. `room` knows the members' disks, `disk_news` says when they are told of this one, and
 //!   `waiting` puts off the moves that do not fit.
 //! - `inheritance` has the settings that a recovered cluster must still take over.
-//! - `evolution` computes the next topology, `safeguards` its extension, and `voter_list` its voters.
+//! - `evolution` computes the next topology, `safeguards` its risks and merges, and `voter_list` its voters.
 //! - `schedule` says when this node proposes it.
 //!
 //! `planning` knows no ballots and no disk. A plan counts only when `consensus` has decided it.

@@ -1,15 +1,15 @@
 //! Turns a claim into moves of partitions.
 
 use crate::base::{Epoch, MemberId};
-use crate::ring::{Extension, PartitionState, Topology};
+use crate::ring::{PartitionState, Topology};
 use alloc::vec::Vec;
 
 /// Shares the partitions out among the members that stay: they begin to move. A move that is under way goes on, unless one
 /// of its owners to be leaves. Then the claim starts from the present owners, which have the data. So it does for a move
 /// that waits for room.
-pub(super) fn reclaim(topology: &mut Topology, extension: &mut Extension) {
-    extension.waiting.clear();
-    let (claimed, epoch) = (extension.settings.placement.place(&seats(topology), topology), topology.epoch);
+pub(super) fn reclaim(topology: &mut Topology) {
+    topology.waiting.clear();
+    let (claimed, epoch) = (topology.settings.placement.place(&seats(topology), topology), topology.epoch);
     topology.partitions.iter_mut().zip(claimed.owners).for_each(|(state, owners)| aim(state, owners, epoch));
 }
 
@@ -43,12 +43,12 @@ pub(super) fn seats(topology: &Topology) -> Vec<Vec<MemberId>> {
     topology.partitions.iter().map(seats).collect()
 }
 
-/// Returns [`Extension::former_copies`] for `next`, which follows `topology` and its `extension`.
-pub(super) fn former_copies(next: &Topology, topology: &Topology, extension: &Extension) -> u8 {
+/// Returns [`Topology::former_copies`] for `next`, which follows `topology`.
+pub(super) fn former_copies(next: &Topology, topology: &Topology) -> u8 {
     let widths = topology.partitions.iter().map(|state| state.owners.len());
-    let had = widths.max().unwrap_or(0).max(usize::from(extension.former_copies));
+    let had = widths.max().unwrap_or(0).max(usize::from(topology.former_copies));
     let is_short = next.members.iter().filter(|member| !member.leaving).count() < had;
     // A join may still be called off.
-    let is_growing = extension.former_copies > 0 && next.partitions.iter().any(|it| it.owners.len() < had);
-    if extension.allows_protocol_7() && (is_short || is_growing) { had as u8 } else { 0 }
+    let is_growing = topology.former_copies > 0 && next.partitions.iter().any(|it| it.owners.len() < had);
+    if topology.allows_protocol_7() && (is_short || is_growing) { had as u8 } else { 0 }
 }

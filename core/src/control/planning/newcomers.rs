@@ -11,7 +11,7 @@ use crate::control::consensus::decided::Current;
 use crate::control::detection::suspicions::Suspicions;
 use crate::control::outbox::Outbox;
 use crate::control::output::Notice;
-use crate::ring::{Extension, Liveness, Member, Topology};
+use crate::ring::{Liveness, Member, Topology};
 use alloc::{format, string::String, vec::Vec};
 
 /// A join is called off when its newcomer has been down for so many seconds.
@@ -48,13 +48,13 @@ impl Joins {
 
     /// Notes which newcomers are down. Returns whether [`Joins::dead`] has changed.
     pub fn watch(&mut self, now: Micros, current: &Current, suspicions: &Suspicions) -> bool {
-        let Current { topology, extension, .. } = current;
+        let Current { topology, .. } = current;
         // A lone member finds no second reporter if all its newcomers die.
-        let is_alone = topology.members.len() == extension.newcomers.len() + 1;
+        let is_alone = topology.members.len() == topology.newcomers.len() + 1;
         let is_down = |id: &MemberId| {
             suspicions.is_down(*id) || (is_alone && suspicions.liveness_of(now, *id) != Liveness::Up)
         };
-        let mut down: Vec<MemberId> = extension.newcomers.iter().copied().filter(is_down).collect();
+        let mut down: Vec<MemberId> = topology.newcomers.iter().copied().filter(is_down).collect();
         let since = &mut self.down_since;
         since.retain(|id, _| down.contains(id));
         down.retain(|id| now.since(*since.entry(*id).or_insert(now)) >= Micros::from_secs(CALL_OFF_SECONDS));
@@ -75,7 +75,7 @@ impl Joins {
 
 /// Adds the likely cause to the reason why this node is no member any more, if it was a newcomer.
 pub(crate) fn explain_call_off(current: Option<&Current>, reason: String) -> String {
-    match current.is_some_and(|current| current.extension.newcomers.contains(&current.me)) {
+    match current.is_some_and(|current| current.topology.newcomers.contains(&current.me)) {
         true => format!(
             "{reason} (it was still joining, and a join is called off when the node is down for {CALL_OFF_SECONDS} s)"
         ),
@@ -86,7 +86,7 @@ pub(crate) fn explain_call_off(current: Option<&Current>, reason: String) -> Str
 impl Requests<'_> {
     /// The dead newcomers that hold up a move, if the others can do without them.
     pub(super) fn called_off(&self, topology: &Topology) -> Vec<MemberId> {
-        let holds_up = |id: &MemberId| self.extension.is_gaining(topology, *id) && !topology.is_owner(*id);
+        let holds_up = |id: &MemberId| topology.is_gaining(*id) && !topology.is_owner(*id);
         let dead = self.dead_newcomers.iter().copied().filter(holds_up);
         dead.filter(|_| self.can_spare_newcomers(topology) && !self.sabotage.is(Bug::JoinNeverCalledOff))
             .collect()
@@ -96,27 +96,21 @@ impl Requests<'_> {
     /// that is leaving may leave fewer copies than its operator has agreed to. In both cases an operator
     /// decides.
     fn can_spare_newcomers(&self, topology: &Topology) -> bool {
-        let others =
-            || topology.members.iter().filter(|member| !self.extension.newcomers.contains(&member.id));
+        let others = || topology.members.iter().filter(|member| !topology.newcomers.contains(&member.id));
         let missing = others().filter(|member| member.refilling || self.is_down(member.id)).count();
         topology.keyspaces.iter().all(|keyspace| missing < usize::from(keyspace.w))
             && topology.partitions.iter().all(|state| missing < state.owners.len())
             && others().all(|member| !member.leaving)
-            && self.extension.at_risk.is_empty()
-            && self.extension.merging.is_empty()
+            && topology.at_risk.is_empty()
+            && topology.merging.is_empty()
             && self.put_back.is_empty()
     }
 
     /// The newcomers of `next`, which follows `topology`. On a ring a member may get no partition at all. Its join
     /// is then complete.
-    pub(super) fn next_newcomers(
-        &self,
-        (next, extension): (&Topology, &Extension),
-        topology: &Topology,
-    ) -> Vec<MemberId> {
-        let is_new = |id: &MemberId| topology.member(*id).is_none() || self.extension.newcomers.contains(id);
-        let is_joining =
-            |it: &&Member| !next.is_owner(it.id) && (it.leaving || extension.is_gaining(next, it.id));
+    pub(super) fn next_newcomers(&self, next: &Topology, topology: &Topology) -> Vec<MemberId> {
+        let is_new = |id: &MemberId| topology.member(*id).is_none() || topology.newcomers.contains(id);
+        let is_joining = |it: &&Member| !next.is_owner(it.id) && (it.leaving || next.is_gaining(it.id));
         next.members.iter().filter(|it| is_new(&it.id)).filter(is_joining).map(|member| member.id).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! Says when the cluster may switch to the newest peer protocol, by raising [`Extension::protocol`].
+//! Says when the cluster may switch to the newest peer protocol, by raising [`Topology::protocol`].
 //!
 //! A node always understands its newest protocol, and produces it only after that decision. The release
 //! before takes much of a newer protocol without an error and gets it wrong, so a majority is not enough:
@@ -10,10 +10,10 @@
 
 use crate::base::{MemberId, Micros, VecSet};
 use crate::message::Protocols;
-use crate::ring::{Extension, Topology};
+use crate::ring::Topology;
 use alloc::vec::Vec;
 
-/// The least that each decision notes as [`Extension::protocol`]. A majority may do that for all, because no
+/// The least that each decision notes as [`Topology::protocol`]. A majority may do that for all, because no
 /// older node is listened to. A newer protocol needs all members: see [`ProtocolGate`].
 pub(crate) const PROTOCOL: u16 = Protocols::ALL.oldest;
 /// How long a drained member of the older release gets to learn that it has left. It learns that only by
@@ -57,11 +57,11 @@ impl ProtocolGate {
     }
 
     /// Takes the topology that has come into force.
-    pub fn follow(&mut self, now: Micros, topology: &Topology, extension: &Extension, me: MemberId) {
+    pub fn follow(&mut self, now: Micros, topology: &Topology, me: MemberId) {
         if self.awaited().any(|id| topology.member(id).is_none()) {
             self.not_before = now + FAREWELL;
         }
-        (self.is_closed, self.is_due) = (extension.protocol < self.newest, false);
+        (self.is_closed, self.is_due) = (topology.protocol < self.newest, false);
         let others = topology.members.iter().filter(|member| self.is_closed && member.id != me);
         let needed = others.filter(|member| !member.away && !member.is_given_up());
         self.needed = needed.map(|member| (member.id, member.store)).collect();
@@ -122,7 +122,7 @@ mod tests {
     }
 
     fn follow(gate: &mut ProtocolGate, topology: &Topology) {
-        gate.follow(NOW, topology, &Extension { protocol: 6, ..Extension::default() }, MemberId(0));
+        gate.follow(NOW, &Topology { protocol: 6, ..topology.clone() }, MemberId(0));
     }
 
     fn hear(gate: &mut ProtocolGate, store: u64, newest: u16) {

@@ -142,13 +142,13 @@ impl Refill {
     pub fn tick(
         &mut self,
         now: Micros,
-        Current { topology, extension, me, .. }: &Current,
+        Current { topology, me, .. }: &Current,
         lacks_room: bool,
         is_down: impl Fn(MemberId) -> bool,
         out: &mut Outbox,
     ) {
-        let is_decided = extension.has_asked_for_refill(topology, *me);
-        if !(extension.allows_protocol_7() && (is_decided || lacks_room || self.wants_repair())) {
+        let is_decided = topology.has_asked_for_refill(*me);
+        if !(topology.allows_protocol_7() && (is_decided || lacks_room || self.wants_repair())) {
             self.ask_at = None;
             return;
         }
@@ -214,11 +214,11 @@ impl Refill {
     pub fn wait(
         &self,
         now: Micros,
-        Current { topology, extension, me, .. }: &Current,
+        Current { topology, me, .. }: &Current,
         is_down: impl Fn(MemberId) -> bool,
     ) -> Option<RefillWait> {
-        if !extension.allows_protocol_7() {
-            let is_decided = extension.has_asked_for_refill(topology, *me);
+        if !topology.allows_protocol_7() {
+            let is_decided = topology.has_asked_for_refill(*me);
             return (self.is_damaged && !is_decided).then_some(RefillWait::Upgrade);
         }
         let others = topology.members.iter().filter(|member| member.id != *me && !member.is_given_up());
@@ -235,9 +235,8 @@ impl Refill {
 
     /// What the shards and the list of problems need to know.
     pub fn status(&self, now: Micros, current: &Current, is_down: impl Fn(MemberId) -> bool) -> RefillStatus {
-        let is_wanted = self.is_damaged
-            || self.ask_at.is_some()
-            || current.extension.has_asked_for_refill(&current.topology, current.me);
+        let is_wanted =
+            self.is_damaged || self.ask_at.is_some() || current.topology.has_asked_for_refill(current.me);
         RefillStatus {
             is_damaged: self.is_damaged,
             was_refilled: self.was_refilled,

@@ -74,27 +74,27 @@ impl Room {
 
     /// Returns what to tell a member of this node's disk, if it is time to.
     pub fn news_for(&mut self, now: Micros, member: MemberId, current: &Current) -> Option<DiskUse> {
-        let own = self.disks.members.get(&current.me).filter(|_| current.extension.allows_protocol_7())?;
+        let own = self.disks.members.get(&current.me).filter(|_| current.topology.allows_protocol_7())?;
         self.news.take_answer(now, member).then(|| own.clone())
     }
 
     /// Returns what to tell all members of this node's disk, if it is time to.
     pub fn news_for_all(&mut self, now: Micros, current: &Current) -> Option<DiskUse> {
-        let own = self.disks.members.get(&current.me).filter(|_| current.extension.allows_protocol_7())?;
+        let own = self.disks.members.get(&current.me).filter(|_| current.topology.allows_protocol_7())?;
         self.news.take_announcement(now, own.space, current.topology.members.len()).then(|| own.clone())
     }
 
     /// Follows a topology that comes into force after `before`.
     pub fn follow(&mut self, before: Option<&Current>, current: &Current) {
-        let Current { topology, extension, me, .. } = current;
+        let Current { topology, me, .. } = current;
         if let Some(Current { topology: old, .. }) = before
             && self.stops(old).next().is_some()
         {
             let has_failed = |id: &PartitionId| old.partition(*id).is_some_and(|it| it.is_gained_by(*me));
-            extension.waiting_for(*me).filter(has_failed).for_each(|id| self.correct(old, id));
+            topology.waiting_for(*me).filter(has_failed).for_each(|id| self.correct(old, id));
         }
         self.has_tried |= topology.is_receiving(*me);
-        if !extension.is_gaining(topology, *me) {
+        if !topology.is_gaining(*me) {
             self.corrections.clear();
         }
         self.news.follow(topology);
@@ -109,14 +109,14 @@ impl Room {
 
     /// Returns what this node asks of the moves to it.
     pub fn request(&self, current: &Current) -> Option<RoomRequest> {
-        let Current { topology, extension, me, .. } = current;
+        let Current { topology, me, .. } = current;
         if self.stops(topology).next().is_some() {
             return Some(RoomRequest { member: *me, wish: Wish::Wait });
         }
         let is_current = self.shards.values().all(|report| report.epoch == topology.epoch);
         let space = self.disks.members.get(me).filter(|_| is_current)?.space;
         let (mut resumed, mut bytes, mut is_all) = (Vec::new(), 0u64, true);
-        for partition in extension.waiting_for(*me) {
+        for partition in topology.waiting_for(*me) {
             let with = bytes.saturating_add(self.needed_bytes(topology, partition));
             if space.missing_bytes(with, 0) == 0 {
                 resumed.push(partition);
@@ -127,9 +127,9 @@ impl Room {
         }
         // With a part of its share it would be an owner, whose join cannot be called off any more. The estimates may be too
         // high, so it tries once after each start.
-        if extension.newcomers.contains(me) && !is_all {
+        if topology.newcomers.contains(me) && !is_all {
             let tries = !self.has_tried && space.missing_bytes(0, 0) == 0;
-            resumed = extension.waiting_for(*me).filter(|_| tries).collect();
+            resumed = topology.waiting_for(*me).filter(|_| tries).collect();
         }
         (!resumed.is_empty()).then_some(RoomRequest { member: *me, wish: Wish::Resume(resumed) })
     }
@@ -165,7 +165,7 @@ impl Room {
 
     /// Sums up the reports of the shards, once all have made one.
     fn own_use(&self, current: &Current) -> Option<DiskUse> {
-        let Current { topology, extension, me, .. } = current;
+        let Current { topology, me, .. } = current;
         let fullest = self.shards.values().min_by_key(|report| report.space.free_bytes)?;
         if self.shards.len() < usize::from(fullest.shard_count) {
             return None;
@@ -175,7 +175,7 @@ impl Room {
         let (usual_bytes, large) = summarize(owned.map(|(id, _)| (id, self.held_bytes(id))).collect());
         let is_stopped = self.stops(topology).next().is_some();
         let stopped = states().filter(|(_, state)| is_stopped && state.is_gained_by(*me)).map(|(id, _)| id);
-        let open: Vec<PartitionId> = extension.waiting_for(*me).chain(stopped).collect();
+        let open: Vec<PartitionId> = topology.waiting_for(*me).chain(stopped).collect();
         let needed_bytes =
             open.iter().fold(0, |sum, id| self.needed_bytes(topology, *id).saturating_add(sum));
         let held_bytes = open.iter().map(|id| self.held_bytes(*id)).sum();

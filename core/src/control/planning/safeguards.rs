@@ -1,4 +1,4 @@
-//! Computes the extension of the next topology: which partitions may have lost writes, and what follows once an operator
+//! Decides for the next topology which partitions may have lost writes, and what follows once an operator
 //! accepts that. A pure function, like `evolution`, which calls it.
 //!
 //! A partition is *at risk* when a majority of its owners has lost its data at the same time, or when a journal of it has forked. Its
@@ -8,28 +8,25 @@ use super::evolution::{Requests, lose_data, partitions};
 use super::protocol_gate::PROTOCOL;
 use super::reports::Subject;
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId};
-use crate::ring::{Extension, Member, PartitionState, PutBack, Topology};
+use crate::ring::{Member, PartitionState, PutBack, Topology};
 use alloc::vec::Vec;
 
 impl Requests<'_> {
-    /// Whether the extension has to change, whatever else does.
-    pub(super) fn changes_extension(&self, topology: &Topology) -> bool {
+    /// Whether a decision is due for the protocol or for the safety of data, whatever else changes.
+    pub(super) fn has_due_safeguards(&self, topology: &Topology) -> bool {
         let is_merged = |id: &PartitionId| self.is_merged(topology, *id);
-        self.extension.protocol < PROTOCOL
+        topology.protocol < PROTOCOL
             || self.inheritance.is_some()
             || !self.forked.is_empty()
-            || (self.extension.to_merge.iter().any(|id| !self.extension.is_at_risk(*id))
-                && self.are_all_up(topology))
-            || (self.accepts_loss && !self.extension.at_risk.is_empty())
+            || (topology.to_merge.iter().any(|id| !topology.is_at_risk(*id)) && self.are_all_up(topology))
+            || (self.accepts_loss && !topology.at_risk.is_empty())
             || self.put_back.iter().any(|(member, start)| self.can_note(topology, *member, *start))
-            || self.extension.merging.iter().any(is_merged)
+            || topology.merging.iter().any(is_merged)
     }
     /// Whether a move has to wait, because an owner that would leave may have what only a merge saves.
-    pub(super) fn keeps_owners(&self, id: PartitionId, state: &PartitionState) -> bool {
-        let was_put_back =
-            || self.extension.put_back.iter().any(|noted| state.owners.contains(&noted.member));
-        !self.put_back.is_empty()
-            || (self.extension.is_at_risk(id) && (self.extension.is_forked(id) || was_put_back()))
+    pub(super) fn keeps_owners(&self, topology: &Topology, id: PartitionId, state: &PartitionState) -> bool {
+        let was_put_back = || topology.put_back.iter().any(|noted| state.owners.contains(&noted.member));
+        !self.put_back.is_empty() || (topology.is_at_risk(id) && (topology.is_forked(id) || was_put_back()))
     }
     /// Whether all members answer that a merge would ask.
     fn are_all_up(&self, topology: &Topology) -> bool {
@@ -38,7 +35,7 @@ impl Requests<'_> {
     }
     /// Whether the next topology can say that a member's folder was put back. At least one voter must remain.
     fn can_note(&self, topology: &Topology, member: MemberId, start: u64) -> bool {
-        !self.extension.knows_put_back(member, start)
+        !topology.knows_put_back(member, start)
             && topology.member(member).is_some_and(|member| !member.is_given_up())
             && (self.accepts_loss || has_other_voter(topology, member))
     }
@@ -51,7 +48,7 @@ impl Requests<'_> {
             .iter()
             .chain(&state.next)
             .filter(|owner| topology.member(**owner).is_some_and(Member::has_copy));
-        !self.extension.is_at_risk(id)
+        !topology.is_at_risk(id)
             && !awaits_refill(topology, state)
             && owners.all(|owner| {
                 self.is_ready(id, state, *owner)
@@ -71,93 +68,75 @@ fn has_other_voter(topology: &Topology, member: MemberId) -> bool {
     topology.members.iter().any(|other| other.id != member && !other.refilling && !other.leaving)
 }
 
-/// The extension that goes with `next`, which follows `topology`. Changes `next` where the two belong together.
+/// Notes the risks and merges in `next`, which follows `topology`.
 /// `is_accepted`: an operator accepts the loss of data with this decision.
-pub(super) fn extend(
-    next: &mut Topology,
-    topology: &Topology,
-    requests: &Requests<'_>,
-    is_accepted: bool,
-) -> Extension {
-    let mut extension = requests.extension.clone();
-    extension.protocol = extension.protocol.max(PROTOCOL);
+pub(super) fn decide(next: &mut Topology, topology: &Topology, requests: &Requests<'_>, is_accepted: bool) {
+    next.protocol = next.protocol.max(PROTOCOL);
     // A node has one request for each keyspace.
     for request in requests.keyspaces.iter().filter(|it| requests.can_alter_keyspace(topology, it)) {
-        request.extend(next, &mut extension);
+        request.extend(next);
     }
     if let Some(inheritance) = requests.inheritance {
-        extension.protocol = extension.protocol.max(inheritance.protocol);
-        extension.single = inheritance.single;
-        (extension.spread, extension.sharding) = (inheritance.spread, inheritance.sharding);
-        extension.settings.clone_from(&inheritance.settings);
-        extension.libraries.clone_from(&inheritance.libraries);
+        next.protocol = next.protocol.max(inheritance.protocol);
+        next.single = inheritance.single;
+        (next.spread, next.sharding) = (inheritance.spread, inheritance.sharding);
+        next.settings.clone_from(&inheritance.settings);
+        next.libraries.clone_from(&inheritance.libraries);
         next.keyspaces.clone_from(&inheritance.keyspaces);
         next.users.clone_from(&inheritance.users);
-        (extension.recovered_epoch, extension.recovered_hash) =
-            (inheritance.ancestry.epoch, inheritance.ancestry.hash);
-        extension.merging.iter().for_each(|id| renew(next, *id));
+        (next.recovered_epoch, next.recovered_hash) = (inheritance.ancestry.epoch, inheritance.ancestry.hash);
+        next.merging.clone().into_iter().for_each(|id| renew(next, id));
     }
-    let mut lost = note_put_back(next, &mut extension, topology, requests);
+    let mut lost = note_put_back(next, topology, requests);
     if requests.inheritance.is_none() && lost.is_empty() {
-        end_merges(next, &mut extension, topology, requests);
+        end_merges(next, topology, requests);
     }
-    lost.iter().for_each(|member| note_old_source(next, &mut extension, *member));
+    lost.iter().for_each(|member| note_old_source(next, *member));
     for member in next.members.iter().filter(|member| member.refilling) {
         let Some(before) = topology.member(member.id) else { continue };
         if member.away && !before.away {
-            extension.redundant.push(member.id);
+            next.redundant.push(member.id);
         } else if !before.refilling || before.store != member.store {
             lost.push(member.id);
         }
     }
-    extension.redundant.retain(|id| next.member(*id).is_some_and(|member| member.refilling));
-    extension.put_back.retain(|noted| next.member(noted.member).is_some());
-    lost.retain(|member| !extension.redundant.contains(member));
+    next.redundant.retain(|id| next.members.iter().any(|member| member.id == *id && member.refilling));
+    next.put_back.retain(|noted| next.members.iter().any(|member| member.id == noted.member));
+    lost.retain(|member| !next.redundant.contains(member));
     if !requests.sabotage.is(Bug::LossNotNoticed) {
-        note_risks(next, &mut extension, &lost);
+        note_risks(next, &lost);
     }
     if is_accepted {
         // The plan that the operator has seen lacks the journals of a member that is down.
-        accept_loss(next, &mut extension, requests.accepts_loss && requests.are_all_up(next));
+        accept_loss(next, requests.accepts_loss && requests.are_all_up(next));
     }
     // An operator who accepts with this decision has not seen these, unless they are merged anyway.
-    let is_new = |id: &PartitionId| !extension.is_at_risk(*id) && !extension.is_forked(*id);
+    let is_new = |id: &PartitionId| !next.is_at_risk(*id) && !next.is_forked(*id);
     let forked: Vec<PartitionId> = requests.forked.iter().copied().filter(is_new).collect();
-    add(&mut extension.at_risk, &forked);
-    add(&mut extension.forked, &forked);
+    add(&mut next.at_risk, &forked);
+    add(&mut next.forked, &forked);
     if requests.are_all_up(next) {
-        let Extension { to_merge, at_risk, merging, .. } = &mut extension;
         let due: Vec<PartitionId> =
-            to_merge.extract_if(.., |id| at_risk.binary_search(id).is_err()).collect();
+            next.to_merge.extract_if(.., |id| next.at_risk.binary_search(id).is_err()).collect();
         due.iter().for_each(|id| renew(next, *id));
-        add(merging, &due);
+        add(&mut next.merging, &due);
     }
-    let Extension { forked, at_risk, merging, .. } = &mut extension;
+    let Topology { forked, at_risk, merging, .. } = next;
     forked.retain(|id| at_risk.binary_search(id).or(merging.binary_search(id)).is_ok());
-    if extension.merging.is_empty() && extension.at_risk.is_empty() {
-        (extension.old_copies, extension.spare) = Default::default();
+    if next.merging.is_empty() && next.at_risk.is_empty() {
+        (next.old_copies, next.spare) = Default::default();
     }
-    extension
 }
 
 /// Partitions that their owners have merged serve again.
-fn end_merges(next: &mut Topology, extension: &mut Extension, topology: &Topology, requests: &Requests<'_>) {
-    extension.merging.retain(|id| {
-        let is_merged = requests.is_merged(topology, *id);
-        if is_merged {
-            renew(next, *id);
-        }
-        !is_merged
-    });
+fn end_merges(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) {
+    let merged: Vec<PartitionId> =
+        next.merging.extract_if(.., |id| requests.is_merged(topology, *id)).collect();
+    merged.into_iter().for_each(|id| renew(next, id));
 }
 
 /// Members whose folders were put back lose their vote, and are refilled. Returns them.
-fn note_put_back(
-    next: &mut Topology,
-    extension: &mut Extension,
-    topology: &Topology,
-    requests: &Requests<'_>,
-) -> Vec<MemberId> {
+fn note_put_back(next: &mut Topology, topology: &Topology, requests: &Requests<'_>) -> Vec<MemberId> {
     let (mut noted, epoch) = (Vec::new(), next.epoch);
     let store_of = |topology: &Topology, member| topology.member(member).map(|it| it.store);
     let told = requests.put_back.iter().map(|(member, start)| (*member, *start, false));
@@ -177,68 +156,64 @@ fn note_put_back(
             (0..next.partition_count()).for_each(|id| renew(next, PartitionId(id)));
             let stays = |id: &MemberId| next.member(*id).is_some_and(|it| !it.leaving);
             let moved = partitions(next).filter(|(_, state)| state.releasing.iter().any(stays));
-            add(&mut extension.to_merge, &moved.map(|(id, _)| id).collect::<Vec<_>>());
+            let moved: Vec<PartitionId> = moved.map(|(id, _)| id).collect();
+            add(&mut next.to_merge, &moved);
         } else {
-            extension.old_copies.push(member);
+            next.old_copies.push(member);
         }
-        extension.put_back.retain(|earlier| earlier.member != member);
-        extension.put_back.push(PutBack { member, start, epoch });
-        extension.misled = all_misled(topology, requests.extension, requests.misled);
+        next.put_back.retain(|earlier| earlier.member != member);
+        next.put_back.push(PutBack { member, start, epoch });
+        next.misled = all_misled(topology, requests.misled);
         noted.push(member);
     }
-    if !extension.misled.is_empty() {
+    if !next.misled.is_empty() {
         // Once they are emptied, they may copy the wrong branch back from a member that they have misled.
-        add(&mut extension.misled, &noted);
+        add(&mut next.misled, &noted);
     }
     noted
 }
 
 /// Who counts as misled once further old copies are noted, which have misled `more`. A case that is over does not count.
-pub(crate) fn all_misled(topology: &Topology, extension: &Extension, more: &[MemberId]) -> Vec<MemberId> {
-    let is_over = extension.at_risk.is_empty()
-        && extension.merging.is_empty()
+pub(crate) fn all_misled(topology: &Topology, more: &[MemberId]) -> Vec<MemberId> {
+    let is_over = topology.at_risk.is_empty()
+        && topology.merging.is_empty()
         && !topology.members.iter().any(Member::has_void_data);
-    let mut all = if is_over { Vec::new() } else { extension.misled.clone() };
+    let mut all = if is_over { Vec::new() } else { topology.misled.clone() };
     add(&mut all, more);
     all
 }
 
 /// A member turns out to be an old copy while partitions are merged from all members. It may have the last copy of some.
-fn note_old_source(next: &Topology, extension: &mut Extension, member: MemberId) {
-    if extension.redundant.contains(&member) {
+fn note_old_source(next: &mut Topology, member: MemberId) {
+    if next.redundant.contains(&member) {
         return;
     }
-    let is_spare = core::mem::take(&mut extension.spare).contains(&member);
+    let is_spare = core::mem::take(&mut next.spare).contains(&member);
     let can_merge =
         |state: &PartitionState| state.owners.iter().any(|id| next.member(*id).is_some_and(Member::has_copy));
     if !is_spare || !next.partitions.iter().all(can_merge) {
-        put_at_risk(extension, &extension.merging.clone());
+        put_at_risk(next, &next.merging.clone());
     }
 }
 
 /// These partitions may have lost data.
-fn put_at_risk(extension: &mut Extension, sorted: &[PartitionId]) {
-    add(&mut extension.at_risk, sorted);
-    extension.forked.retain(|id| sorted.binary_search(id).is_err());
+fn put_at_risk(next: &mut Topology, sorted: &[PartitionId]) {
+    add(&mut next.at_risk, sorted);
+    next.forked.retain(|id| sorted.binary_search(id).is_err());
 }
 
 /// Adds the partitions that are at risk now that these members have lost their data.
-fn note_risks(next: &Topology, extension: &mut Extension, lost: &[MemberId]) {
-    let found = partitions(next).filter(|(_, state)| becomes_at_risk(next, extension, state, lost));
+fn note_risks(next: &mut Topology, lost: &[MemberId]) {
+    let found = partitions(next).filter(|(_, state)| becomes_at_risk(next, state, lost));
     let found: Vec<PartitionId> = found.map(|(id, _)| id).collect();
-    put_at_risk(extension, &found);
+    put_at_risk(next, &found);
 }
 
 /// Whether a partition is at risk once the members in `lost` have lost their data.
-pub(crate) fn becomes_at_risk(
-    topology: &Topology,
-    extension: &Extension,
-    state: &PartitionState,
-    lost: &[MemberId],
-) -> bool {
+pub(crate) fn becomes_at_risk(topology: &Topology, state: &PartitionState, lost: &[MemberId]) -> bool {
     let is_lost = |id: &&MemberId| {
         let is_refilling = topology.member(**id).is_none_or(|member| member.refilling);
-        lost.contains(id) || (is_refilling && !extension.redundant.contains(id))
+        lost.contains(id) || (is_refilling && !topology.redundant.contains(id))
     };
     state.owners.iter().any(|owner| lost.contains(owner))
         && state.owners.iter().filter(is_lost).count() > state.owners.len() / 2
@@ -247,13 +222,12 @@ pub(crate) fn becomes_at_risk(
 /// The members whose old data is merged if the loss of a partition is accepted. `is_old` selects the members with such data.
 pub(crate) fn old_sources(
     topology: &Topology,
-    extension: &Extension,
     (id, state): (PartitionId, &PartitionState),
     is_old: &dyn Fn(&Member) -> bool,
 ) -> Vec<MemberId> {
     let is_source = |member: &&Member| {
         state.owners.contains(&member.id)
-            || (extension.is_merging(id) && !extension.redundant.contains(&member.id))
+            || (topology.is_merging(id) && !topology.redundant.contains(&member.id))
     };
     topology
         .members
@@ -266,28 +240,26 @@ pub(crate) fn old_sources(
 
 /// No partition is at risk any more. Owners that still have an old copy of one keep their folders, and all owners merge it.
 /// `drops_branches`: otherwise a journal that has forked puts its partition at risk again.
-fn accept_loss(next: &mut Topology, extension: &mut Extension, drops_branches: bool) {
-    let at_risk = core::mem::take(&mut extension.at_risk);
+fn accept_loss(next: &mut Topology, drops_branches: bool) {
+    let at_risk = core::mem::take(&mut next.at_risk);
     let mut kept = Vec::new();
     for (id, state) in partitions(next).filter(|(id, _)| at_risk.binary_search(id).is_ok()) {
-        kept.extend(old_sources(next, extension, (id, state), &|it| {
-            it.has_void_data() && !extension.is_forked(id)
-        }));
+        kept.extend(old_sources(next, (id, state), &|it| it.has_void_data() && !next.is_forked(id)));
     }
     // An old copy may also have a partition that has since moved to owners which then lost their disks.
     let mut merging = at_risk;
-    merging.retain(|id| !kept.is_empty() || extension.is_forked(*id) || extension.is_merging(*id));
-    add(&mut extension.old_copies, &kept);
-    extension.forked.retain(|id| merging.binary_search(id).is_err());
+    merging.retain(|id| !kept.is_empty() || next.is_forked(*id) || next.is_merging(*id));
+    add(&mut next.old_copies, &kept);
+    next.forked.retain(|id| merging.binary_search(id).is_err());
     if drops_branches {
-        add(&mut extension.forked, &merging);
+        add(&mut next.forked, &merging);
     }
     next.members
         .iter_mut()
         .filter(|member| kept.contains(&member.id))
         .for_each(|member| member.void = Epoch(0));
     merging.iter().for_each(|id| renew(next, *id));
-    add(&mut extension.merging, &merging);
+    add(&mut next.merging, &merging);
 }
 
 /// What was asked or merged of a partition before this epoch does not count.
@@ -329,9 +301,9 @@ mod tests {
         for (void, merging) in [(Epoch(1), &at_risk[..]), (Epoch(0), &[])] {
             let mut topology = Topology::clone(&fixture::view(3, 1).topology);
             topology.members[0].void = void;
-            let mut extension = Extension { at_risk: at_risk.clone(), ..Extension::default() };
-            accept_loss(&mut topology, &mut extension, true);
-            assert_eq!(extension.merging, merging);
+            topology.at_risk.clone_from(&at_risk);
+            accept_loss(&mut topology, true);
+            assert_eq!(topology.merging, merging);
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Settings in the extension of the topology that operators and clients change, or a node by its flags.
+//! Settings in the topology that operators and clients change, or a node by its flags.
 
 use super::departure::{self, Obstacle};
 use crate::base::{MemberId, Order};
-use crate::ring::{ClusterView, Extension, Libraries, Liveness, zones};
+use crate::ring::{Libraries, Liveness, Topology, View, zones};
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 
 /// The request that a setting has this value.
@@ -10,11 +10,11 @@ use alloc::{format, string::String, sync::Arc, vec::Vec};
 pub enum Setting {
     /// See [`crate::ring::Settings::keyspace_events`].
     KeyspaceEvents(u16),
-    /// See [`Extension::lead_zones`].
+    /// See [`Topology::lead_zones`].
     LeadZones(Vec<String>),
-    /// A member's own entry of [`Extension::cluster_ports`].
+    /// A member's own entry of [`Topology::cluster_ports`].
     ClusterPort(MemberId, Option<String>),
-    /// A compare-and-set of [`Extension::libraries`]. Of two that follow the same libraries, only one is decided.
+    /// A compare-and-set of [`Topology::libraries`]. Of two that follow the same libraries, only one is decided.
     Libraries(Arc<Libraries>),
 }
 
@@ -27,17 +27,17 @@ impl Setting {
     }
 
     /// Whether it is decided already.
-    pub fn is_done(&self, extension: &Extension) -> bool {
+    pub fn is_done(&self, topology: &Topology) -> bool {
         match self {
-            Setting::KeyspaceEvents(classes) => extension.settings.keyspace_events == *classes,
-            Setting::LeadZones(zones) => extension.lead_zones == *zones,
-            Setting::ClusterPort(member, address) => extension.cluster_port_of(*member) == address.as_deref(),
-            Setting::Libraries(new) => extension.libraries.includes(new) == Some(true),
+            Setting::KeyspaceEvents(classes) => topology.settings.keyspace_events == *classes,
+            Setting::LeadZones(zones) => topology.lead_zones == *zones,
+            Setting::ClusterPort(member, address) => topology.cluster_port_of(*member) == address.as_deref(),
+            Setting::Libraries(new) => topology.libraries.includes(new) == Some(true),
         }
     }
 
     /// Says why it cannot be decided now, as far as this view shows.
-    pub fn obstacle(&self, view: &ClusterView) -> Option<Obstacle> {
+    pub fn obstacle(&self, view: &View) -> Option<Obstacle> {
         let Setting::LeadZones(wanted) = self else { return None };
         let members = &view.topology.members;
         let is_there = |zone: &&String| members.iter().any(|it| zones::is_same_zone(&it.zone, zone));
@@ -56,21 +56,21 @@ impl Setting {
     }
 
     /// Whether it would change anything, and all members would understand that.
-    pub(in crate::control) fn is_open(&self, extension: &Extension) -> bool {
-        !matches!(self, Setting::Libraries(new) if !new.follows(&extension.libraries))
-            && !self.is_done(extension)
-            && (extension.allows_protocol_7() || matches!(self, Setting::KeyspaceEvents(_)))
+    pub(in crate::control) fn is_open(&self, topology: &Topology) -> bool {
+        !matches!(self, Setting::Libraries(new) if !new.follows(&topology.libraries))
+            && !self.is_done(topology)
+            && (topology.allows_protocol_7() || matches!(self, Setting::KeyspaceEvents(_)))
     }
 
-    pub(super) fn apply(&self, extension: &mut Extension) {
+    pub(super) fn apply(&self, topology: &mut Topology) {
         match self {
-            Setting::KeyspaceEvents(classes) => extension.settings.keyspace_events = *classes,
-            Setting::LeadZones(zones) => extension.lead_zones.clone_from(zones),
-            Setting::Libraries(new) => extension.libraries = new.clone(),
+            Setting::KeyspaceEvents(classes) => topology.settings.keyspace_events = *classes,
+            Setting::LeadZones(zones) => topology.lead_zones.clone_from(zones),
+            Setting::Libraries(new) => topology.libraries = new.clone(),
             Setting::ClusterPort(member, address) => {
-                extension.cluster_ports.retain(|(id, _)| id != member);
-                extension.cluster_ports.extend(address.clone().map(|address| (*member, address)));
-                extension.cluster_ports.order_by_key(|(id, _)| *id);
+                topology.cluster_ports.retain(|(id, _)| id != member);
+                topology.cluster_ports.extend(address.clone().map(|address| (*member, address)));
+                topology.cluster_ports.order_by_key(|(id, _)| *id);
             }
         }
     }

@@ -8,8 +8,8 @@ use super::departure::{self, Obstacle};
 use super::evolution::Requests;
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros};
 use crate::ring::{
-    Attempt, ClusterView, Durability, Extension, Liveness, Sharding, ShardingRequest, Stage, StopReason,
-    Topology, Transition, source_of,
+    Attempt, Durability, Liveness, Sharding, ShardingRequest, Stage, StopReason, Topology, Transition, View,
+    source_of,
 };
 use alloc::{format, string::String};
 
@@ -21,11 +21,11 @@ const PAUSE_COUNT_MAX: u8 = 3;
 impl ShardingRequest {
     /// Says why an operator's request cannot be decided now, as far as this view shows. One that would change nothing has
     /// no obstacle.
-    pub fn obstacle(&self, view: &ClusterView) -> Option<Obstacle> {
+    pub fn obstacle(&self, view: &View) -> Option<Obstacle> {
         let is_down = |id| view.liveness_of(id) == Liveness::Down;
-        match self.is_done(&view.extension) {
+        match self.is_done(&view.topology) {
             true => None,
-            false => match self.obstacle_in(&view.topology, &view.extension) {
+            false => match self.obstacle_in(&view.topology) {
                 Some(lasting) if !lasting.is_passing => Some(lasting),
                 passing => departure::voters_obstacle(view, is_down).or(passing),
             },
@@ -34,31 +34,29 @@ impl ShardingRequest {
 
     /// Whether what an operator asks for is decided already. A keyspace that this has sharded needs no rehearsal and no
     /// attempt.
-    pub fn is_done(&self, extension: &Extension) -> bool {
-        let (stage, is_sharded) = (extension.stage_of(self.keyspace), extension.was_single(self.keyspace));
+    pub fn is_done(&self, topology: &Topology) -> bool {
+        let (stage, is_sharded) = (topology.stage_of(self.keyspace), topology.was_single(self.keyspace));
         match self.transition {
             Transition::Rehearse => is_sharded || stage == Some(Stage::Rehearsing),
             Transition::Begin => is_sharded || stage.and_then(Stage::attempt).is_some(),
-            Transition::Cancel => extension.is_atomic(self.keyspace),
+            Transition::Cancel => topology.is_atomic(self.keyspace),
             _ => false,
         }
     }
 
-    fn obstacle_in(&self, topology: &Topology, extension: &Extension) -> Option<Obstacle> {
-        let (id, stage) = (self.keyspace.0, extension.stage_of(self.keyspace));
+    fn obstacle_in(&self, topology: &Topology) -> Option<Obstacle> {
+        let (id, stage) = (self.keyspace.0, topology.stage_of(self.keyspace));
         let Some(keyspace) = topology.keyspace(self.keyspace) else {
             return departure::obstacle(format!("there is no keyspace {id}"));
         };
-        let why: String = match (self.transition, extension.sharding) {
-            _ if extension.was_single(self.keyspace) => format!(
+        let why: String = match (self.transition, topology.sharding) {
+            _ if topology.was_single(self.keyspace) => format!(
                 "keyspace {id} is sharded, which cannot be undone: restore a backup into a cluster in which it is single"
             ),
-            _ if !extension.is_single(self.keyspace) => {
+            _ if !topology.is_single(self.keyspace) => {
                 format!("keyspace {id} is not single: it is sharded already")
             }
-            _ if !extension.allows_protocol_7() => {
-                "sharding needs peer protocol 7: finish the upgrade".into()
-            }
+            _ if !topology.allows_protocol_7() => "sharding needs peer protocol 7: finish the upgrade".into(),
             (_, Some(Sharding { keyspace: KeyspaceId(other), .. })) if other != id => format!(
                 "keyspace {other} is being sharded: finish that, or run `kvorum keyspace shard {other} --cancel`"
             ),
@@ -68,7 +66,7 @@ impl ShardingRequest {
             (Transition::Begin, _) if keyspace.durability != Durability::Always => format!(
                 "the copy has to survive a power cut: run `kvorum keyspace alter {id} --durability always` first"
             ),
-            (Transition::Begin, _) if may_have_lost_writes(extension) => {
+            (Transition::Begin, _) if may_have_lost_writes(topology) => {
                 "partitions may have lost writes: see `kvorum status`".into()
             }
             (Transition::Begin, _) => return unsettled(topology),
@@ -77,20 +75,20 @@ impl ShardingRequest {
         departure::obstacle(why)
     }
 
-    /// Changes the extension that goes with `next`, if this request can be decided with it. Returns whether it has.
-    fn apply(&self, next: &Topology, extension: &mut Extension, is_down: impl Fn(MemberId) -> bool) -> bool {
-        if self.is_done(extension) || self.obstacle_in(next, extension).is_some() {
+    /// Changes `next`, if this request can be decided with it. Returns whether it has.
+    fn apply(&self, next: &mut Topology, is_down: impl Fn(MemberId) -> bool) -> bool {
+        if self.is_done(next) || self.obstacle_in(next).is_some() {
             return false;
         }
         let (keyspace, bit) = (self.keyspace, 1 << (self.keyspace.0 & 15));
-        let stage = match (self.transition, extension.stage_of(keyspace)) {
+        let stage = match (self.transition, next.stage_of(keyspace)) {
             (Transition::Rehearse, _) => Some(Stage::Rehearsing),
             (Transition::Cancel, _) => None,
             (Transition::Begin, _) => {
                 // The last owner is the least likely to lead, so the copier does not share a node with the clients' work.
                 let owners = &next.partitions[usize::from(source_of(keyspace).0)].owners;
                 let Some(&copier) = owners.iter().rfind(|owner| !is_down(**owner)) else { return false };
-                extension.spread |= bit;
+                next.spread |= bit;
                 Some(Stage::Copying(Attempt { epoch: next.epoch, copier, failed_pause_count: 0 }))
             }
             (Transition::Pause(epoch), Some(Stage::Copying(attempt))) if attempt.epoch == epoch => {
@@ -108,22 +106,22 @@ impl ShardingRequest {
                 Some(Stage::Stopped(reason))
             }
             (Transition::Switch(epoch), Some(Stage::Paused(_, pause))) if pause == epoch => {
-                extension.single &= !bit;
+                next.single &= !bit;
                 None
             }
             (Transition::AdoptSwitch, _) => {
-                (extension.single, extension.spread) = (extension.single & !bit, extension.spread | bit);
+                (next.single, next.spread) = (next.single & !bit, next.spread | bit);
                 None
             }
             _ => return false,
         };
-        extension.sharding = stage.map(|stage| Sharding { keyspace, stage });
+        next.sharding = stage.map(|stage| Sharding { keyspace, stage });
         true
     }
 }
 
-fn may_have_lost_writes(extension: &Extension) -> bool {
-    !extension.at_risk.is_empty() || !extension.merging.is_empty() || !extension.to_merge.is_empty()
+fn may_have_lost_writes(topology: &Topology) -> bool {
+    !topology.at_risk.is_empty() || !topology.merging.is_empty() || !topology.to_merge.is_empty()
 }
 
 /// A move or a refill that began before the first attempt has left out the targets.
@@ -138,16 +136,13 @@ fn unsettled(topology: &Topology) -> Option<Obstacle> {
 /// Returns why the attempt that is under way cannot go on in `next`. `is_loss_accepted`: this decision accepts a loss.
 fn failure(
     next: &Topology,
-    extension: &Extension,
+    topology: &Topology,
     requests: &Requests<'_>,
     is_loss_accepted: bool,
 ) -> Option<StopReason> {
-    let Sharding { keyspace, stage } = extension.sharding?;
+    let Sharding { keyspace, stage } = next.sharding?;
     let copier = next.member(stage.attempt()?.copier);
-    if is_loss_accepted
-        || may_have_lost_writes(extension)
-        || extension.put_back != requests.extension.put_back
-    {
+    if is_loss_accepted || may_have_lost_writes(next) || next.put_back != topology.put_back {
         return Some(StopReason::Loss);
     }
     let owners = &next.partition(source_of(keyspace))?.owners;
@@ -158,29 +153,24 @@ fn failure(
 
 /// Whether the stage would change with the next decision.
 pub(super) fn is_due(topology: &Topology, requests: &Requests<'_>) -> bool {
-    let can_apply = |request: &ShardingRequest| {
-        request.apply(topology, &mut requests.extension.clone(), |id| requests.is_down(id))
-    };
-    failure(topology, requests.extension, requests, false).is_some()
-        || requests.sharding.iter().any(can_apply)
+    let can_apply =
+        |request: &ShardingRequest| request.apply(&mut topology.clone(), |id| requests.is_down(id));
+    failure(topology, topology, requests, false).is_some() || requests.sharding.iter().any(can_apply)
 }
 
-/// Changes the stage in the extension that goes with `next`, which follows `topology`. A decision makes one change at most.
+/// Changes the stage in `next`, which follows `topology`. A decision makes one change at most.
 pub(super) fn decide(
-    next: &Topology,
-    extension: &mut Extension,
+    next: &mut Topology,
     topology: &Topology,
     requests: &Requests<'_>,
     is_loss_accepted: bool,
 ) {
-    if let Some(reason) = failure(next, extension, requests, is_loss_accepted) {
-        extension.sharding.iter_mut().for_each(|sharding| sharding.stage = Stage::Stopped(reason));
+    if let Some(reason) = failure(next, topology, requests, is_loss_accepted) {
+        next.sharding.iter_mut().for_each(|sharding| sharding.stage = Stage::Stopped(reason));
         return;
     }
     for request in requests.sharding {
-        if request.obstacle_in(topology, requests.extension).is_none()
-            && request.apply(next, extension, |id| requests.is_down(id))
-        {
+        if request.obstacle_in(topology).is_none() && request.apply(next, |id| requests.is_down(id)) {
             return;
         }
     }
@@ -201,8 +191,8 @@ pub(in crate::control) struct PauseTimer(Option<(Epoch, Micros)>);
 
 impl PauseTimer {
     /// Follows a topology that comes into force.
-    pub fn follow(&mut self, now: Micros, extension: &Extension) {
-        self.0 = match extension.sharding.map(|sharding| sharding.stage) {
+    pub fn follow(&mut self, now: Micros, topology: &Topology) {
+        self.0 = match topology.sharding.map(|sharding| sharding.stage) {
             Some(Stage::Paused(_, pause)) if self.0.is_some_and(|(known, _)| known == pause) => self.0,
             Some(Stage::Paused(attempt, pause)) => {
                 Some((pause, now + Micros(PAUSE_FIRST.0 << attempt.failed_pause_count.min(PAUSE_COUNT_MAX))))
@@ -217,11 +207,8 @@ impl PauseTimer {
     }
 
     /// The request to end the present pause, once it has run out.
-    pub fn request(&self, now: Micros, extension: &Extension) -> Option<ShardingRequest> {
+    pub fn request(&self, now: Micros, topology: &Topology) -> Option<ShardingRequest> {
         let (pause, _) = self.0.filter(|(_, at)| *at <= now)?;
-        Some(ShardingRequest {
-            keyspace: extension.sharding?.keyspace,
-            transition: Transition::Resume(pause),
-        })
+        Some(ShardingRequest { keyspace: topology.sharding?.keyspace, transition: Transition::Resume(pause) })
     }
 }

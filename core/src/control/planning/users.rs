@@ -1,7 +1,7 @@
 //! Changes of the cluster's users. Control decides them as bytes; only the server knows what they mean.
 
 use super::departure::{self, Obstacle};
-use crate::ring::{ClusterView, Liveness, Topology};
+use crate::ring::{Liveness, Topology, View};
 use alloc::vec::Vec;
 
 /// A compare-and-set of [`Topology::users`]. Of two requests that start from the same users, only one is decided.
@@ -19,7 +19,7 @@ impl UsersRequest {
         topology.users == self.old
     }
     /// Why no change can be decided now, as far as this view shows.
-    pub fn obstacle(view: &ClusterView) -> Option<Obstacle> {
+    pub fn obstacle(view: &View) -> Option<Obstacle> {
         departure::voters_obstacle(view, |id| view.liveness_of(id) == Liveness::Down)
     }
 }

@@ -43,7 +43,8 @@ fn first_of(mut candidates: Vec<MemberId>, topology: &Topology, newcomers: &[Mem
 
 impl Requests<'_> {
     /// The voters to decide together with `next`. If too many of the usual ones are down, members that are up go first.
-    pub(super) fn next_voters(&self, next: &Topology, newcomers: &[MemberId]) -> Vec<MemberId> {
+    pub(super) fn next_voters(&self, next: &Topology) -> Vec<MemberId> {
+        let newcomers = &next.newcomers;
         let usual = choose(next, newcomers);
         if self.can_decide(&usual) {
             return usual;
@@ -54,7 +55,7 @@ impl Requests<'_> {
     }
     /// Whether the usual voters were passed over, and enough of them are back.
     pub(super) fn changes_voters(&self, topology: &Topology) -> bool {
-        let (decided, usual) = (&self.extension.voters, choose(topology, &self.extension.newcomers));
+        let (decided, usual) = (&topology.voters, choose(topology, &topology.newcomers));
         !decided.is_empty() && *decided != usual && self.can_decide(&usual)
     }
     fn can_decide(&self, voters: &[MemberId]) -> bool {

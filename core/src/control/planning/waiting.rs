@@ -5,13 +5,13 @@
 //! ```
 //!
 //! That calls a move off as far as this member goes, which is safe at any time: each write of a move also has a quorum of the
-//! old owners, and they keep their data and votes. The target is kept in [`Extension::waiting`], where no quorum, join or
+//! old owners, and they keep their data and votes. The target is kept in [`Topology::waiting`], where no quorum, join or
 //! removal looks. Each new claim starts without it.
 
 use super::evolution::partitions;
 use super::moves::{aim, seats};
 use crate::base::{MemberId, PartitionId};
-use crate::ring::{Extension, Topology, WaitingMove, zones};
+use crate::ring::{Topology, WaitingMove, zones};
 use alloc::vec::Vec;
 
 /// What a member asks of the moves to it.
@@ -31,18 +31,19 @@ pub(crate) enum Wish {
 
 impl RoomRequest {
     /// Whether it can be decided now, and would change anything.
-    pub(super) fn is_open(&self, topology: &Topology, extension: &Extension) -> bool {
+    pub(super) fn is_open(&self, topology: &Topology) -> bool {
         match self.wish {
-            _ if !extension.allows_protocol_7() => false,
+            _ if !topology.allows_protocol_7() => false,
             Wish::Wait => self.unfinished(topology).next().is_some(),
             // New learners would take the votes from members that have them already, as a join would.
             Wish::Resume(_) => {
-                !topology.is_receiving(self.member) && (extension.is_learning || !is_moving(topology))
+                !topology.is_receiving(self.member) && (topology.is_learning || !is_moving(topology))
             }
         }
     }
 
-    pub(super) fn apply(&self, topology: &mut Topology, waiting: &mut Vec<WaitingMove>) {
+    pub(super) fn apply(&self, topology: &mut Topology) {
+        let mut waiting = core::mem::take(&mut topology.waiting);
         let changed: Vec<PartitionId> = match &self.wish {
             Wish::Wait => self.unfinished(topology).collect(),
             Wish::Resume(partitions) => partitions.clone(),
@@ -62,6 +63,7 @@ impl RoomRequest {
             aim_without_receivers(topology, &waiting[at]);
         }
         waiting.retain(|it| !it.receivers.is_empty());
+        topology.waiting = waiting;
     }
 
     fn unfinished<'a>(&'a self, topology: &'a Topology) -> impl Iterator<Item = PartitionId> + 'a {
@@ -76,19 +78,19 @@ pub(super) fn is_moving(topology: &Topology) -> bool {
 
 /// Claims again from the owners, when all moves that had room have ended. Otherwise two full members could each wait for the
 /// room that the other's move would give it. Members that lacked room go on waiting.
-pub(super) fn claim_again(topology: &mut Topology, extension: &mut Extension) {
+pub(super) fn claim_again(topology: &mut Topology) {
     let mut full: Vec<MemberId> = Vec::new();
-    for id in core::mem::take(&mut extension.waiting).into_iter().flat_map(|it| it.receivers) {
+    for id in core::mem::take(&mut topology.waiting).into_iter().flat_map(|it| it.receivers) {
         full.extend(Some(id).filter(|id| !full.contains(id)));
     }
-    let claimed = extension.settings.placement.place(&seats(topology), topology);
+    let claimed = topology.settings.placement.place(&seats(topology), topology);
     for (partition, target) in (0..).map(PartitionId).zip(claimed.owners) {
         let owners = &topology.partitions[usize::from(partition.0)].owners;
         let receivers =
             target.iter().copied().filter(|id| full.contains(id) && !owners.contains(id)).collect();
         let claimed = WaitingMove { partition, target, receivers };
         aim_without_receivers(topology, &claimed);
-        extension.waiting.extend(Some(claimed).filter(|it| !it.receivers.is_empty()));
+        topology.waiting.extend(Some(claimed).filter(|it| !it.receivers.is_empty()));
     }
 }
 
@@ -124,15 +126,15 @@ mod tests {
 
     #[test]
     fn the_rest_of_a_move_goes_on_and_keeps_its_zones() {
-        let (mut topology, mut waiting) = ((*fixture::view(5, 3).topology).clone(), Vec::new());
+        let mut topology = Topology::clone(&fixture::view(5, 3).topology);
         for (member, zone) in topology.members.iter_mut().zip(["a", "b", "c", "b", "c"]) {
             member.zone = zone.into();
         }
         (topology.partitions[0].owners, topology.partitions[0].next) = (ids([0, 1, 2]), ids([0, 3, 4]));
         let mut next_after = |member, wish| {
-            RoomRequest { member: MemberId(member), wish }.apply(&mut topology, &mut waiting);
+            RoomRequest { member: MemberId(member), wish }.apply(&mut topology);
             assert_eq!(topology.partitions[0].owners, ids([0, 1, 2]));
-            (topology.partitions[0].next.clone(), waiting.len())
+            (topology.partitions[0].next.clone(), topology.waiting.len())
         };
         let resume = || Wish::Resume([PartitionId(0)].into());
         assert_eq!(next_after(4, Wish::Wait), (ids([0, 3, 2]), 1));

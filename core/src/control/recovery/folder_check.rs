@@ -11,7 +11,7 @@ use crate::base::{Bug, MemberId, Micros, Random, Sabotage, VecMap};
 use crate::control::durable_state::{DurableState, SLOT_STARTS};
 use crate::control::outbox::Outbox;
 use crate::message::{StartMark, Word};
-use crate::ring::{Extension, Folder, Topology};
+use crate::ring::{Folder, Topology};
 use alloc::vec::Vec;
 
 /// How long a start waits for members that neither answer nor are known to be down.
@@ -135,13 +135,13 @@ impl FolderCheck {
         self.waits_until.is_none() && !self.awaits(member)
     }
     /// Another topology is in force.
-    pub fn follow(&mut self, now: Micros, topology: &Topology, extension: &Extension, me: MemberId) {
+    pub fn follow(&mut self, now: Micros, topology: &Topology, me: MemberId) {
         let is_member = |store| topology.members.iter().any(|member| member.store == store);
         if self.starts.follow(topology.lineage, is_member) && self.sabotage.is(Bug::RecoverForgetsOldCopies) {
             self.starts.follow(topology.lineage, |_| false);
             self.starts.forget_put_back();
         }
-        if self.starts.put_back().is_some_and(|start| extension.knows_put_back(me, start)) {
+        if self.starts.put_back().is_some_and(|start| topology.knows_put_back(me, start)) {
             self.starts.forget_put_back();
             self.write_soon(now);
         }
@@ -165,7 +165,7 @@ impl FolderCheck {
             self.peers.insert(member.id, peer);
         }
         self.ask_at = now;
-        self.switch_until.take_if(|_| extension.is_in_force());
+        self.switch_until.take_if(|_| topology.has_journals());
     }
     /// Data or a vote was written to this folder.
     pub fn on_written(&mut self) {

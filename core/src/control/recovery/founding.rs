@@ -12,7 +12,7 @@ use crate::control::durable_state::{SLOT_STARTS, SLOT_TOPOLOGY};
 use crate::control::planning::protocol_gate::PROTOCOL;
 use crate::control::planning::safeguards::all_misled;
 use crate::control::planning::sharding::after_recovery;
-use crate::ring::{Extension, Member, PartitionState, PutBack, Topology};
+use crate::ring::{Member, PartitionState, PutBack, Topology};
 use alloc::{string::String, vec, vec::Vec};
 use bytes::Bytes;
 use core::fmt;
@@ -88,8 +88,7 @@ pub(crate) fn found(
     keep: &[String],
 ) -> Result<Founding, FoundingError> {
     let bytes = kept[usize::from(SLOT_TOPOLOGY)].as_deref().ok_or(FoundingError::NoMember)?;
-    let (old, before) =
-        Topology::decode_extended(&mut Reader::new(bytes)).map_err(|_| FoundingError::Unreadable)?;
+    let old = Topology::decode(&mut Reader::new(bytes)).map_err(|_| FoundingError::Unreadable)?;
     let me = old.members.iter().find(|member| member.store == store).ok_or(FoundingError::NoMember)?.clone();
     if let Some(name) = keep.iter().find(|name| old.member_named(name).is_none()) {
         return Err(FoundingError::Unknown(name.clone()));
@@ -116,9 +115,9 @@ pub(crate) fn found(
     let is_last = |member: &Member| {
         let mut owned = old.partitions.iter().filter(|state| state.owners.contains(&member.id));
         // While partitions are merged, any member may have what their owners lack.
-        let is_source = !before.merging.is_empty() && !before.redundant.contains(&member.id);
+        let is_source = !old.merging.is_empty() && !old.redundant.contains(&member.id);
         !has_whole
-            || (is_source && !before.spare.contains(&member.id))
+            || (is_source && !old.spare.contains(&member.id))
             || owned.any(|state| !state.owners.iter().any(|owner| *owner != member.id && is_whole(&owner)))
     };
     let outdated =
@@ -135,15 +134,23 @@ pub(crate) fn found(
     };
     let members: Vec<Member> = old.members.iter().filter(stays).map(survivor).collect();
     let old_owners: Vec<Vec<MemberId>> = old.partitions.iter().map(|state| state.owners.clone()).collect();
-    let mut extension = Extension {
-        protocol: before.protocol.max(PROTOCOL),
-        single: before.single,
-        spread: before.spread,
-        sharding: after_recovery(before.sharding),
-        settings: before.settings.clone(),
-        lead_zones: before.lead_zones.clone(),
-        libraries: before.libraries.clone(),
-        ..Extension::default()
+    // Numbers of members are in versions of cells: `next_member` stays, so that none is given twice.
+    let mut new = Topology {
+        lineage,
+        epoch,
+        members,
+        next_member: old.next_member,
+        former: old.former.clone(),
+        keyspaces: old.keyspaces.clone(),
+        users: old.users.clone(),
+        protocol: old.protocol.max(PROTOCOL),
+        single: old.single,
+        spread: old.spread,
+        sharding: after_recovery(old.sharding),
+        settings: old.settings.clone(),
+        lead_zones: old.lead_zones.clone(),
+        libraries: old.libraries.clone(),
+        ..Topology::default()
     };
     let starts = kept[usize::from(SLOT_STARTS)].as_deref().and_then(|bytes| Starts::decode(bytes).ok());
     let put_back = starts.and_then(|starts| starts.put_back());
@@ -157,30 +164,27 @@ pub(crate) fn found(
     let names = |ids: &[MemberId]| ids.iter().filter_map(|id| Some(old.member(*id)?.name.clone())).collect();
     if is_alone {
         // The operator has chosen this folder as it is.
-        extension.put_back.extend(put_back.map(|start| PutBack { member: me.id, start, epoch }));
+        new.put_back.extend(put_back.map(|start| PutBack { member: me.id, start, epoch }));
     } else {
-        extension.misled = all_misled(&old, &before, &[]);
-        extension.redundant = ids(&|member| is_outdated(member) && !is_last(member));
-        extension.old_copies =
-            ids(&|member| outdated.contains(&member.name) || before.old_copies.contains(&member.id));
-        extension.spare = ids(&|member| !is_outdated(member) && !is_last(member));
-        extension.merging = (0..old.partition_count()).map(PartitionId).collect();
+        new.misled = all_misled(&old, &[]);
+        new.redundant = ids(&|member| is_outdated(member) && !is_last(member));
+        new.old_copies =
+            ids(&|member| outdated.contains(&member.name) || old.old_copies.contains(&member.id));
+        new.spare = ids(&|member| !is_outdated(member) && !is_last(member));
+        new.merging = (0..old.partition_count()).map(PartitionId).collect();
         // Nothing is merged yet of a cluster that was recovered before, so it may still lack the settings of
         // a kept member.
-        let is_unfinished = !before.former_lineages.is_empty() && !before.merging.is_empty();
-        (extension.recovered_epoch, extension.recovered_hash) = match is_unfinished {
-            true => (before.recovered_epoch, before.recovered_hash),
-            false => (old.epoch, hash_of(&encoded(&old, &before))),
+        let is_unfinished = !old.former_lineages.is_empty() && !old.merging.is_empty();
+        (new.recovered_epoch, new.recovered_hash) = match is_unfinished {
+            true => (old.recovered_epoch, old.recovered_hash),
+            false => (old.epoch, hash_of(&encoded(&old))),
         };
     }
-    let (refilled, spare) = (names(&extension.redundant), names(&extension.spare));
-    let lineages = [old.lineage].into_iter().chain(before.former_lineages);
-    extension.former_lineages = lineages.take(FORMER_LINEAGE_COUNT_MAX).collect();
-    // Numbers of members are in versions of cells: `next_member` stays, so that none is given twice.
-    let known_epoch = old.epoch;
-    let mut new = Topology { lineage, epoch, members, partitions: Vec::new(), ..old };
+    let (refilled, spare) = (names(&new.redundant), names(&new.spare));
+    let lineages = [old.lineage].into_iter().chain(old.former_lineages.iter().copied());
+    new.former_lineages = lineages.take(FORMER_LINEAGE_COUNT_MAX).collect();
     let state = |owners| PartitionState { owners, since: epoch, ..PartitionState::default() };
-    let owners = extension.settings.placement.place(&old_owners, &new).owners;
+    let owners = new.settings.placement.place(&old_owners, &new).owners;
     new.partitions = owners.into_iter().map(state).collect();
     // Only owners with whole data merge, so each partition needs one.
     let whole: Vec<MemberId> =
@@ -190,9 +194,9 @@ pub(crate) fn found(
     {
         state.owners[0] = whole[0];
     }
-    extension.voters = crate::control::planning::voter_list::choose(&new, &[]);
+    new.voters = crate::control::planning::voter_list::choose(&new, &[]);
     new.check().map_err(|_| FoundingError::Unreadable)?;
-    let (slot, bytes, partitions) = (SLOT_TOPOLOGY, encoded(&new, &extension), new.partition_count());
+    let (slot, bytes, partitions) = (SLOT_TOPOLOGY, encoded(&new), new.partition_count());
     Ok(Founding {
         name: me.name,
         peer: me.peer,
@@ -200,7 +204,7 @@ pub(crate) fn found(
         held,
         owners_left,
         at_risk,
-        epoch: known_epoch,
+        epoch: old.epoch,
         outdated,
         refilled,
         spare,
@@ -214,15 +218,11 @@ pub(crate) fn found(
 /// Whether a topology of another lineage was recovered from this node's. If `recover` was run on several
 /// survivors, the topologies have a common ancestor, and those that have not begun to serve give way to the
 /// latest.
-pub(crate) fn is_succeeded_by(
-    current: Option<&Current>,
-    own: &Topology,
-    (other, extension): (&Topology, &Extension),
-) -> bool {
-    let ancestors = current.into_iter().filter(|current| !current.extension.merging.is_empty());
-    let mut ancestors = ancestors.flat_map(|current| &current.extension.former_lineages);
-    extension.former_lineages.contains(&own.lineage)
-        || (ancestors.any(|lineage| extension.former_lineages.contains(lineage))
+pub(crate) fn is_succeeded_by(current: Option<&Current>, own: &Topology, other: &Topology) -> bool {
+    let ancestors = current.into_iter().filter(|current| !current.topology.merging.is_empty());
+    let mut ancestors = ancestors.flat_map(|current| &current.topology.former_lineages);
+    other.former_lineages.contains(&own.lineage)
+        || (ancestors.any(|lineage| other.former_lineages.contains(lineage))
             && (other.epoch, other.lineage) > (own.epoch, own.lineage))
 }
 
@@ -268,9 +268,9 @@ mod tests {
             (founding.held, &founding.owners_left[..], founding.at_risk),
             (48, &[0, 32, 32, 0][..], 32)
         );
-        let (new, extension) = Topology::decode_extended(&mut Reader::new(&founding.bytes)).unwrap();
+        let new = Topology::decode(&mut Reader::new(&founding.bytes)).unwrap();
         assert!(new.partitions.iter().all(|state| state.owners.len() == 2));
-        assert_eq!((extension.merging.len(), extension.former_lineages), (64, vec![old.lineage]));
+        assert_eq!((new.merging.len(), new.former_lineages), (64, vec![old.lineage]));
     }
 
     #[test]

@@ -91,10 +91,10 @@ pub(crate) fn introduction(
         store: config.store,
         peer: config.peer.clone(),
         lineage: own.topology.lineage,
-        former_lineages: own.extension.former_lineages.clone(),
+        former_lineages: own.topology.former_lineages.clone(),
         ancestry: own.ancestry.clone(),
         trust,
-        put_back_epoch: own.extension.put_back_epoch(),
+        put_back_epoch: own.topology.put_back_epoch(),
         expected,
         is_answer,
     }
@@ -105,7 +105,7 @@ pub(crate) fn judge_fork(own: &Current, own_trust: Trust, other: &Introduction) 
     // A branch that has refilled its old copies still began with them. Clocks decide only where the evidence
     // does not.
     let common = own.ancestry.forked_after(&other.ancestry);
-    let [trust, theirs] = [(own_trust, own.extension.put_back_epoch()), (other.trust, other.put_back_epoch)]
+    let [trust, theirs] = [(own_trust, own.topology.put_back_epoch()), (other.trust, other.put_back_epoch)]
         .map(|(trust, epoch)| if epoch > common { trust.max(Trust::Misled) } else { trust });
     let is_original = theirs < trust || (theirs == trust && other.ancestry.began_before(&own.ancestry));
     if is_original { ConflictKind::OriginalBranch } else { ConflictKind::SecondBranch }
@@ -113,8 +113,7 @@ pub(crate) fn judge_fork(own: &Current, own_trust: Trust, other: &Introduction) 
 
 /// Judges whether a node of another lineage contradicts this one.
 pub(crate) fn judge_foreign(config: &Config, own: &Current, other: &Introduction) -> Option<ConflictKind> {
-    if own.extension.former_lineages.contains(&other.lineage) || config.sabotage.is(Bug::SecondClusterServes)
-    {
+    if own.topology.former_lineages.contains(&other.lineage) || config.sabotage.is(Bug::SecondClusterServes) {
         return None;
     }
     let is_successor = other.former_lineages.contains(&own.topology.lineage);

@@ -4,7 +4,7 @@ use crate::base::{BTreeMap, KeyspaceId, MemberId, PartitionId};
 use crate::control::planning::evolution::partitions;
 use crate::control::planning::safeguards::{all_misled, becomes_at_risk, old_sources};
 use crate::message::{JournalHistory as History, Trust};
-use crate::ring::{ClusterView, Durability, Folder, Liveness, Member};
+use crate::ring::{Durability, Folder, Liveness, Member, View};
 use alloc::{string::String, vec::Vec};
 use serde::{Deserialize, Serialize};
 
@@ -52,23 +52,22 @@ struct Merge {
 }
 
 impl Merge {
-    fn of(view: &ClusterView) -> Merge {
-        let (topology, extension) = (&*view.topology, &*view.extension);
+    fn of(view: &View) -> Merge {
+        let topology = &*view.topology;
         let mut unnoted = view.put_back.clone();
         unnoted.extend((view.folder == Folder::PutBack).then_some(view.me));
         let is_old = |member: &Member| unnoted.contains(&member.id) || member.has_void_data();
         let (mut at_risk, mut old_copies) = (Vec::new(), Vec::new());
         for (id, state) in partitions(topology) {
-            let has_lost = (extension.is_at_risk(id) && !extension.is_forked(id))
-                || (extension.is_merging(id) && !unnoted.is_empty())
-                || becomes_at_risk(topology, extension, state, &unnoted);
+            let has_lost = (topology.is_at_risk(id) && !topology.is_forked(id))
+                || (topology.is_merging(id) && !unnoted.is_empty())
+                || becomes_at_risk(topology, state, &unnoted);
             if has_lost {
-                let more = old_sources(topology, extension, (id, state), &|it| {
-                    is_old(it) && !old_copies.contains(&it.id)
-                });
+                let more =
+                    old_sources(topology, (id, state), &|it| is_old(it) && !old_copies.contains(&it.id));
                 old_copies.extend(more);
             }
-            at_risk.extend((has_lost || extension.is_at_risk(id)).then_some(id));
+            at_risk.extend((has_lost || topology.is_at_risk(id)).then_some(id));
         }
         Merge { unnoted, at_risk, old_copies }
     }
@@ -76,8 +75,8 @@ impl Merge {
 
 impl Loss {
     /// What a node's view shows.
-    pub fn of(view: &ClusterView) -> Loss {
-        let (topology, extension) = (&*view.topology, &*view.extension);
+    pub fn of(view: &View) -> Loss {
+        let topology = &*view.topology;
         let Merge { unnoted, at_risk, old_copies } = Merge::of(view);
         let is_unnoted = |id: MemberId| unnoted.contains(&id);
         let decides = !matches!(view.folder, Folder::Replaced | Folder::SecondCluster);
@@ -94,22 +93,22 @@ impl Loss {
         let trusted = voters.iter().filter(|voter| !is_unnoted(**voter)).count();
         let lacks_voters = trusted * 2 <= voters.len() && (trusted, voters.len()) != (1, 2);
         Loss {
-            is_open: decides && (lacks_voters || !extension.at_risk.is_empty()),
+            is_open: decides && (lacks_voters || !topology.at_risk.is_empty()),
             at_risk: at_risk.len() as u32,
-            forked: extension.at_risk.iter().filter(|id| extension.is_forked(**id)).count() as u32,
+            forked: topology.at_risk.iter().filter(|id| topology.is_forked(**id)).count() as u32,
             partitions: topology.partitions.len() as u32,
-            merging: extension.merging.len() as u32,
+            merging: topology.merging.len() as u32,
             old_copies: names(&|member| old_copies.contains(&member.id)),
             down: names(&|member| view.liveness_of(member.id) != Liveness::Up && !member.is_given_up()),
         }
     }
     /// The branches that accepting the loss drops, given what the members hold. `data/journal/paxos/forks.rs` picks them by the same rule.
-    pub fn dropped(view: &ClusterView, held: &[(MemberId, Histories)]) -> Vec<Dropped> {
+    pub fn dropped(view: &View, held: &[(MemberId, Histories)]) -> Vec<Dropped> {
         let Merge { unnoted, at_risk, old_copies } = Merge::of(view);
-        let old_copies = [&old_copies[..], &view.extension.old_copies].concat();
+        let old_copies = [&old_copies[..], &view.topology.old_copies].concat();
         let misled = match unnoted.is_empty() {
-            true => view.extension.misled.clone(),
-            false => all_misled(&view.topology, &view.extension, &view.misled),
+            true => view.topology.misled.clone(),
+            false => all_misled(&view.topology, &view.misled),
         };
         let is_old = |id: MemberId| old_copies.contains(&id);
         let is_current = |id: MemberId| {

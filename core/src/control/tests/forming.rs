@@ -32,7 +32,7 @@ fn an_upgraded_sole_member_serves_after_its_switch_or_soon_without_it() {
         let took =
             world.run_while(2_000, |world| world.view(0).is_none_or(|view| view.folder != Folder::Current));
         assert!(took <= 510, "{took} ms");
-        assert_eq!(world.view(0).unwrap().extension.is_in_force(), !is_full);
+        assert_eq!(world.view(0).unwrap().topology.has_journals(), !is_full);
     }
 }
 
@@ -45,7 +45,7 @@ fn a_majority_decides_the_switch_and_a_dead_member_follows_when_it_is_back() {
         world.stop(index, Stop::Kill);
         world.put_into_format_1(index);
     }
-    let has_switched = |world: &World, index| world.view(index).unwrap().extension.is_in_force();
+    let has_switched = |world: &World, index| world.view(index).unwrap().topology.has_journals();
     world.start(2);
     world.run(3_000);
     assert!(!has_switched(&world, 2));

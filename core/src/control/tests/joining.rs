@@ -23,7 +23,7 @@ fn stalled(members: usize, newcomers: usize) -> World {
     let usual = core::mem::replace(&mut world.transfer, Micros::from_secs(100_000_000));
     world.start_all(newcomers);
     world.run(2_000);
-    assert_eq!(world.view(0).unwrap().extension.newcomers.len(), newcomers);
+    assert_eq!(world.view(0).unwrap().topology.newcomers.len(), newcomers);
     world.transfer = usual;
     world
 }
@@ -120,7 +120,7 @@ fn a_member_can_be_drained_while_partitions_move_to_it() {
 fn learners_are_promoted_together_under_a_new_since() {
     let mut world = stalled(1, 2);
     let learning = world.view(0).unwrap().clone();
-    assert!(learning.extension.is_learning);
+    assert!(learning.topology.is_learning);
     let say_caught_up = |world: &mut World, node| {
         world.feed(node, Input::CaughtUp { epoch: learning.topology.epoch, groups: u16::MAX })
     };
@@ -134,7 +134,7 @@ fn learners_are_promoted_together_under_a_new_since() {
     say_caught_up(&mut world, 1);
     world.run(1_000);
     let joint = world.view(0).unwrap();
-    assert!(!joint.extension.is_learning);
+    assert!(!joint.topology.is_learning);
     for (before, after) in learning.topology.partitions.iter().zip(&joint.topology.partitions) {
         assert_eq!((&before.owners, &before.next), (&after.owners, &after.next));
         assert!(after.since > before.since);
@@ -148,5 +148,5 @@ fn a_further_node_is_admitted_while_others_learn() {
     world.start_all(1);
     world.run(2_000);
     let view = world.view(0).unwrap();
-    assert!(view.extension.is_learning && view.extension.newcomers.len() == 2);
+    assert!(view.topology.is_learning && view.topology.newcomers.len() == 2);
 }

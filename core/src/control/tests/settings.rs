@@ -108,12 +108,12 @@ fn of_two_changes_of_the_same_libraries_one_is_decided_as_a_fence() {
         world.stop(1, Stop::Kill);
         world.start(1);
         world.run(2_000);
-        let decided = world.view(0).unwrap().extension.libraries.clone();
+        let decided = world.view(0).unwrap().topology.libraries.clone();
         assert!(proposed.contains(&decided));
         for view in (0..3).map(|node| world.view(node).unwrap()) {
-            let epochs = [view.topology.epoch, view.extension.libraries_epoch, fence::epoch(&view.topology)];
+            let epochs = [view.topology.epoch, view.topology.libraries_epoch, fence::epoch(&view.topology)];
             assert_eq!(
-                (&view.extension.libraries, epochs.map(|epoch| epoch.0)),
+                (&view.topology.libraries, epochs.map(|epoch| epoch.0)),
                 (&decided, [before.0 + 1; 3])
             );
         }

@@ -21,7 +21,7 @@ fn copying(seed: u64) -> (World, Epoch) {
 }
 
 fn stage(world: &World) -> Option<Stage> {
-    world.view(0).unwrap().extension.stage_of(KEYSPACE)
+    world.view(0).unwrap().topology.stage_of(KEYSPACE)
 }
 
 /// Returns the stage a moment after a request.
@@ -56,14 +56,14 @@ fn a_switch_counts_only_in_its_own_pause_and_cannot_be_undone() {
     assert_eq!(ask(&mut world, Transition::Switch(first)).and_then(Stage::pause), Some(second));
     assert_eq!(ask(&mut world, Transition::Switch(second)), None);
     ask(&mut world, Transition::Cancel);
-    assert!((0..3).all(|node| world.view(node).unwrap().extension.was_single(KEYSPACE)));
+    assert!((0..3).all(|node| world.view(node).unwrap().topology.was_single(KEYSPACE)));
 }
 
 #[test]
 fn the_copier_of_a_cancelled_attempt_changes_nothing() {
     let (mut world, old) = copying(3);
     assert_eq!(ask(&mut world, Transition::Cancel), None);
-    assert!(world.view(0).unwrap().extension.is_atomic(KEYSPACE));
+    assert!(world.view(0).unwrap().topology.is_atomic(KEYSPACE));
     let begun = ask(&mut world, Transition::Begin);
     assert!(begun.and_then(Stage::attempt).is_some_and(|new| new.epoch > old));
     for transition in [Transition::Pause(old), Transition::Stop(old, StopReason::Flushed)] {
@@ -79,5 +79,5 @@ fn an_attempt_stops_when_its_copier_stays_down() {
     world.stop(node, Stop::Kill);
     world.run(20_000);
     let survivor = world.view((node + 1) % 3).unwrap();
-    assert_eq!(survivor.extension.stage_of(KEYSPACE), Some(Stage::Stopped(StopReason::CopierLost)));
+    assert_eq!(survivor.topology.stage_of(KEYSPACE), Some(Stage::Stopped(StopReason::CopierLost)));
 }

@@ -36,13 +36,13 @@ fn join_released(world: &mut World) {
 #[track_caller]
 fn expect_protocol(world: &mut World, nodes: Range<usize>, protocol: u16) {
     world.run(7_000);
-    let found: Vec<u16> = nodes.map(|index| world.view(index).unwrap().extension.protocol).collect();
+    let found: Vec<u16> = nodes.map(|index| world.view(index).unwrap().topology.protocol).collect();
     assert!(found.iter().all(|found| *found == protocol), "{found:?}\n{}", world.picture());
     assert!(world.violations.is_empty(), "{:?}", world.violations);
 }
 
 fn protocol_in(bytes: &[u8]) -> u16 {
-    Topology::decode_extended(&mut Reader::new(bytes)).unwrap().1.protocol
+    Topology::decode(&mut Reader::new(bytes)).unwrap().protocol
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn the_gate_opens_after_the_last_node_in_a_decision_of_its_own() {
         expect_protocol(&mut world, 0..count, 7);
         let after = world.view(0).unwrap();
         // A founder that has stayed alone first decides its list of voters.
-        let decision_count = 1 + u64::from(before.extension.voters.is_empty());
+        let decision_count = 1 + u64::from(before.topology.voters.is_empty());
         assert_eq!(after.topology.epoch.0, before.topology.epoch.0 + decision_count);
         assert_eq!(after.topology.partitions, before.topology.partitions);
         assert!(after.allows_protocol_7() && !before.allows_protocol_7());
@@ -139,7 +139,7 @@ fn a_join_that_waits_for_a_move_is_dropped_by_the_raise() {
     upgrade(&mut world, 0..2);
     world.start_all(1);
     // A join waits only once the learners of the move have got their votes.
-    world.run_while(5_000, |world| world.view(3).is_none_or(|view| !view.extension.is_learning));
+    world.run_while(5_000, |world| world.view(3).is_none_or(|view| !view.topology.is_learning));
     let usual = core::mem::replace(&mut world.transfer, Micros::from_secs(100_000_000));
     world.run(3_000);
     join_released(&mut world);
@@ -217,6 +217,6 @@ fn libraries_wait_for_the_gate() {
         expect_protocol(&mut world, 0..3, protocol);
         world.set(0, Setting::Libraries(libraries.clone()));
         world.run(2_000);
-        assert_eq!(world.view(2).unwrap().extension.libraries == libraries, protocol == 7);
+        assert_eq!(world.view(2).unwrap().topology.libraries == libraries, protocol == 7);
     }
 }

@@ -9,7 +9,7 @@ use crate::control::{
     SLOT_TOPOLOGY, Start,
 };
 use crate::message::{ControlMessage, Protocols, Word};
-use crate::ring::{ClusterView, Durability, Extension, Liveness, Mode, Report, Topology, View};
+use crate::ring::{Durability, Liveness, Mode, Report, Topology, View};
 use crate::sim::{ControlChecker, Violation};
 use crate::version::Resolve;
 use alloc::collections::VecDeque;
@@ -58,7 +58,7 @@ struct Node {
     moves: u32,
     /// Its disk refuses writes.
     is_full: bool,
-    view: Option<Arc<ClusterView>>,
+    view: Option<Arc<View>>,
     wake_at: Option<Micros>,
 }
 
@@ -211,7 +211,7 @@ impl World {
             self.push(at, Event::Link { node: other, other: index, up: true });
         }
     }
-    /// The topology that a stopped node has kept loses its extension, as in format 1.
+    /// The topology that a stopped node has kept becomes one of format 1.
     pub fn put_into_format_1(&mut self, index: usize) {
         let kept = &mut self.nodes[index].kept;
         *kept = Control::keeping(&Control::topology_kept(kept).unwrap());
@@ -221,10 +221,9 @@ impl World {
     /// Rewrites the topology of a stopped node as a cluster of an earlier peer protocol has decided it.
     pub fn put_into_protocol(&mut self, index: usize, protocol: u16) {
         let kept = &mut self.nodes[index].kept[usize::from(SLOT_TOPOLOGY)];
-        let (topology, extension) =
-            Topology::decode_extended(&mut Reader::new(kept.as_ref().unwrap())).unwrap();
+        let topology = Topology::decode(&mut Reader::new(kept.as_ref().unwrap())).unwrap();
         let mut bytes = Vec::new();
-        topology.encode_extended(&Extension { protocol, ..extension }, &mut bytes);
+        Topology { protocol, ..topology }.encode(&mut bytes);
         *kept = Some(bytes.into());
         self.checker = ControlChecker::default(); // The same epoch has other bytes now.
     }
@@ -515,7 +514,7 @@ impl World {
                     let at = self.now + Micros(self.random.below(self.transfer.0 + 1));
                     self.push(at, Event::Report { node: index, life, report });
                 }
-                if view.extension.is_learning && view.topology.is_receiving(view.me) {
+                if view.topology.is_learning && view.topology.is_receiving(view.me) {
                     let at = self.now + Micros(self.random.below(self.transfer.0 + 1));
                     self.push(at, Event::CaughtUp { node: index, life, epoch: view.topology.epoch });
                 }
@@ -524,8 +523,7 @@ impl World {
                 if view.allows_protocol_7() {
                     return;
                 }
-                let has =
-                    |view: &ClusterView, store| view.topology.members.iter().any(|it| it.store == store);
+                let has = |view: &View, store| view.topology.members.iter().any(|it| it.store == store);
                 for other in 0..self.nodes.len() {
                     let store = self.nodes[other].store;
                     if has(&view, store) && !before.as_ref().is_some_and(|before| has(before, store)) {
@@ -583,7 +581,7 @@ impl World {
     pub fn control(&self, index: usize) -> &Control {
         self.nodes[index].control.as_ref().expect("the node runs")
     }
-    pub fn view(&self, index: usize) -> Option<&Arc<ClusterView>> {
+    pub fn view(&self, index: usize) -> Option<&Arc<View>> {
         self.nodes[index].view.as_ref()
     }
     pub fn is_running(&self, index: usize) -> bool {

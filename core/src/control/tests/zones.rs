@@ -69,6 +69,6 @@ fn a_recovered_cluster_takes_its_voters_from_the_zones_of_the_kept_members() {
     let keep: Vec<_> = (3..12).map(|node| format!("n{node}")).collect();
     let store = world.view(0).unwrap().topology.members[0].store;
     let founding = Control::founding(&world.kept(0), store, 5, &keep).unwrap();
-    let (_, extension) = Topology::decode_extended(&mut Reader::new(&founding.bytes)).unwrap();
-    assert!(extension.voters.iter().map(|id| id.0).eq([0, 3, 4, 5, 6, 8, 9]));
+    let topology = Topology::decode(&mut Reader::new(&founding.bytes)).unwrap();
+    assert!(topology.voters.iter().map(|id| id.0).eq([0, 3, 4, 5, 6, 8, 9]));
 }

@@ -27,7 +27,7 @@ use super::pending::{Continuations, Ops, PartId, SeenRequests, Token};
 use super::store::ReadResult;
 use crate::base::{MemberId, PartitionId};
 use crate::message::{ForwardAnswer, OpId, ReadAnswer, RefusedWhy, WriteAnswer};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use abandoned::HangUps;
 use alloc::boxed::Box;
 use bytes::Bytes;
@@ -141,7 +141,7 @@ impl Available {
         self.with_forward(id, |part, op| part.on_owner_answer(cx, op, from, answer));
     }
     /// The view has changed from `old`: lets an operation follow it, if it is one of this part's.
-    pub fn revise(&mut self, cx: &mut Context, id: OpId, old: &ClusterView) {
+    pub fn revise(&mut self, cx: &mut Context, id: OpId, old: &View) {
         let is_moved = |cx: &Context, partition: PartitionId| {
             old.partition(partition).is_none_or(|old| old.since != cx.partition(partition).since)
         };

@@ -7,7 +7,7 @@ use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId, ShardIndex};
 use crate::data::client::Refusal;
 use crate::data::store::{JournalId, Until, key, partitions_of};
 use crate::quorum::{Electorate, Plan, Purpose};
-use crate::ring::{ClusterView, Durability, Folder, Keyspace, Mode, PartitionState, source_of};
+use crate::ring::{Durability, Folder, Keyspace, Mode, PartitionState, View, source_of};
 use crate::value::Phase;
 use crate::version::{Hlc, Resolve, SKEW_MS_MAX};
 use alloc::{sync::Arc, vec::Vec};
@@ -28,11 +28,11 @@ const MERGING: Refusal = Refusal::TryAgain(
 impl Context {
     /// `None` until the node knows its cluster.
     #[inline]
-    pub fn try_view(&self) -> Option<&Arc<ClusterView>> {
+    pub fn try_view(&self) -> Option<&Arc<View>> {
         self.view.as_ref()
     }
     #[inline]
-    pub fn view(&self) -> &Arc<ClusterView> {
+    pub fn view(&self) -> &Arc<View> {
         self.view.as_ref().expect("the shard has a view before a part needs one")
     }
     #[inline]
@@ -120,7 +120,7 @@ impl Context {
     /// Whether a keyspace is strong and served by journals. A cluster of format 1 has to decide on those first.
     #[inline]
     pub fn has_journals(&self, id: KeyspaceId) -> bool {
-        self.is_strong(id) && self.view().extension.is_in_force()
+        self.is_strong(id) && self.view().topology.has_journals()
     }
     /// Whether a journal exists, and is this shard's. A peer may know another topology, or another number of shards.
     pub fn serves_journal(&self, id: JournalId) -> bool {
@@ -132,9 +132,9 @@ impl Context {
     /// the step that retires a source before it has the view of the switch.
     #[inline]
     pub fn is_closed(&self, id: JournalId) -> bool {
-        let extension = &self.view().extension;
-        extension.is_hidden(id.keyspace, id.partition)
-            || extension.is_paused(id.keyspace)
+        let topology = &self.view().topology;
+        topology.is_hidden(id.keyspace, id.partition)
+            || topology.is_paused(id.keyspace)
             || self.is_retired(id)
     }
 
@@ -146,7 +146,7 @@ impl Context {
 
     /// The refusal for a listing or a count of a source, once the view has the switch.
     pub fn sharded_refusal(&self, id: JournalId) -> Option<Refusal> {
-        let is_left = self.view().extension.was_single(id.keyspace) && id.partition == source_of(id.keyspace);
+        let is_left = self.view().topology.was_single(id.keyspace) && id.partition == source_of(id.keyspace);
         is_left.then(|| Refusal::Sharded(self.view().topology.partition_count()))
     }
 
@@ -198,7 +198,7 @@ impl Context {
     /// Whether this shard exchanges messages with a member: neither folder may be an old copy.
     #[inline]
     pub fn talks_to(&self, member: MemberId) -> bool {
-        let talks = |view: &Arc<ClusterView>| {
+        let talks = |view: &Arc<View>| {
             view.folder == Folder::Current && view.unchecked.binary_search(&member).is_err()
         };
         self.view.as_ref().is_some_and(talks)
@@ -212,14 +212,14 @@ impl Context {
     pub fn restriction(&self, partition: PartitionId, is_strong: bool) -> Option<Refusal> {
         let view = self.view.as_ref()?;
         let owners = view.partition(partition).map_or(&[][..], |state| &state.owners);
-        let is_put_back = |owner: &MemberId| view.extension.is_put_back(&view.topology, *owner);
-        match view.extension.is_at_risk(partition) {
+        let is_put_back = |owner: &MemberId| view.topology.is_put_back(*owner);
+        match view.topology.is_at_risk(partition) {
             _ if matches!(view.folder, Folder::PutBack | Folder::Replaced) => Some(PUT_BACK),
             _ if view.folder == Folder::SecondCluster => Some(SECOND_CLUSTER),
-            true if is_strong || (owners.iter().any(is_put_back) && !view.extension.is_forked(partition)) => {
+            true if is_strong || (owners.iter().any(is_put_back) && !view.topology.is_forked(partition)) => {
                 Some(Refusal::LossNotAccepted)
             }
-            _ => view.extension.is_merging(partition).then_some(MERGING),
+            _ => view.topology.is_merging(partition).then_some(MERGING),
         }
     }
 }

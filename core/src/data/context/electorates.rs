@@ -2,7 +2,7 @@
 
 use crate::base::{BTreeMap, Bug, PartitionId, Sabotage};
 use crate::quorum::Electorate;
-use crate::ring::ClusterView;
+use crate::ring::View;
 use alloc::{sync::Arc, vec::Vec};
 
 /// Derived from a view. Partitions with the same owners share one entry.
@@ -11,9 +11,9 @@ pub struct Electorates(Vec<Arc<Electorate>>);
 
 impl Electorates {
     /// Follows a view that takes the place of `old`.
-    pub fn follow(&mut self, old: Option<&ClusterView>, view: &ClusterView, sabotage: Sabotage) {
+    pub fn follow(&mut self, old: Option<&View>, view: &View, sabotage: Sabotage) {
         if old.is_some_and(|old| {
-            old.topology == view.topology && old.extension.is_learning == view.extension.is_learning
+            old.topology == view.topology && old.topology.is_learning == view.topology.is_learning
         }) {
             return;
         }

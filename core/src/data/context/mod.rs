@@ -31,7 +31,7 @@ use crate::base::trace::Trace;
 use crate::base::{Bug, Epoch, MemberId, Micros, Now, PartitionId, Random, ShardIndex};
 use crate::data::activity::Activity;
 use crate::message::{DataMessage, JournalPacket, OpId, PAGE_COUNT_MAX};
-use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView};
+use crate::ring::{CLOCK_TOLERANCE_MS, View};
 use crate::version::{Hlc, Stamp};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -105,7 +105,7 @@ pub struct Context {
     /// Its wall time is the majority's if the node's own clock is wrong.
     now: Now,
     wall_clock: WallClock,
-    view: Option<Arc<ClusterView>>,
+    view: Option<Arc<View>>,
     electorates: Electorates,
     peer_clocks: PeerClocks,
     me: MemberId,
@@ -130,7 +130,7 @@ impl Context {
         self.config.sabotage.is(bug)
     }
     /// Follows a view. Returns the one before it.
-    pub fn set_view(&mut self, view: Arc<ClusterView>) -> Option<Arc<ClusterView>> {
+    pub fn set_view(&mut self, view: Arc<View>) -> Option<Arc<View>> {
         self.now = self.wall_clock.compare((!self.has_bug(Bug::RoundTrustsOneClock)).then_some(&*view));
         if self.view.is_none() {
             self.store.start_actors(view.me, self.config.shard, self.config.entropy, self.config.sabotage);

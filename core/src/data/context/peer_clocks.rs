@@ -1,9 +1,9 @@
 //! How far the wall clocks of the other members are apart, worked out once for a view.
 
 use crate::base::Now;
-use crate::ring::{CLOCK_TOLERANCE_MS, ClusterView};
+use crate::ring::{CLOCK_TOLERANCE_MS, View};
 
-/// Derived from [`ClusterView::clocks`].
+/// Derived from [`View::clocks`].
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PeerClocks {
     /// The least and the greatest offset from this node's monotonic clock, if any is known.
@@ -12,7 +12,7 @@ pub struct PeerClocks {
 }
 
 impl PeerClocks {
-    pub fn of(view: &ClusterView) -> PeerClocks {
+    pub fn of(view: &View) -> PeerClocks {
         let offsets = || view.clocks.iter().map(|(_, offset_ms)| *offset_ms);
         let is_known = |id| id == view.me || view.clocks.binary_search_by_key(&id, |it| it.0).is_ok();
         PeerClocks {

@@ -44,7 +44,7 @@ impl Context {
         let majority =
             |members: &[MemberId]| if members.is_empty() { 0 } else { members.len() as u8 / 2 + 1 };
         let state = self.partition(partition);
-        let next = if self.view().extension.is_learning { &[] } else { &state.next[..] };
+        let next = if self.view().topology.is_learning { &[] } else { &state.next[..] };
         self.trace_started(id, requester, verb, partition, [majority(&state.owners), majority(next)], key);
     }
     pub fn trace_ended(&mut self, id: OpId, ended: Ended, acks: u8, hinted: u8) {

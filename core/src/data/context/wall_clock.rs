@@ -5,7 +5,7 @@
 //! alone, see `gc/trusted_time.rs`.
 
 use crate::base::{Micros, Now};
-use crate::ring::{ClusterView, wall_offset_ms};
+use crate::ring::{View, wall_offset_ms};
 
 /// The wall clock counts as set when it has moved by so much against the monotonic one.
 const SET_MS_MIN: u64 = 100;
@@ -35,7 +35,7 @@ impl WallClock {
     }
     /// Takes the driver's time. Returns the time that the shard goes by.
     #[inline]
-    pub fn advance(&mut self, now: Now, view: Option<&ClusterView>) -> Now {
+    pub fn advance(&mut self, now: Now, view: Option<&View>) -> Now {
         self.own = now;
         if wall_offset_ms(now).abs_diff(self.offset_ms) >= SET_MS_MIN {
             return self.compare(view);
@@ -43,7 +43,7 @@ impl WallClock {
         Now { wall: self.corrected(now.wall), ..now }
     }
     /// Compares the own clock with those in the view. Returns the time that the shard goes by.
-    pub fn compare(&mut self, view: Option<&ClusterView>) -> Now {
+    pub fn compare(&mut self, view: Option<&View>) -> Now {
         self.offset_ms = wall_offset_ms(self.own);
         self.error_ms = view.and_then(|view| view.own_clock_error_ms(self.own));
         Now { wall: self.corrected(self.own.wall), ..self.own }

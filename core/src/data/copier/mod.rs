@@ -25,7 +25,7 @@ use super::store::{JournalId, PageRead, PageResult, Paging};
 use super::timing::TICK_EVERY;
 use crate::base::{Epoch, KeyspaceId};
 use crate::message::OpId;
-use crate::ring::{ClusterView, Sharding, ShardingRequest, StopReason, Transition, source_of};
+use crate::ring::{Sharding, ShardingRequest, StopReason, Transition, View, source_of};
 use alloc::boxed::Box;
 use run::Run;
 
@@ -45,9 +45,9 @@ impl Copier {
     }
 
     /// Begins or ends a run. `old` is the view before.
-    pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
-        let own_attempt = |view: &ClusterView| {
-            let Sharding { keyspace, stage } = view.extension.sharding?;
+    pub fn on_view(&mut self, cx: &mut Context, old: Option<&View>) {
+        let own_attempt = |view: &View| {
+            let Sharding { keyspace, stage } = view.topology.sharding?;
             let attempt =
                 stage.attempt().filter(|it| it.copier == view.me && cx.serves(source_of(keyspace)))?;
             Some((keyspace, attempt.epoch))
@@ -75,7 +75,7 @@ impl Copier {
     /// Runs in every shard. It stops an attempt once this disk is as full as a move may make it, because the rest is for clients.
     /// It also tells control of a source that is retired although the view says that its keyspace is single.
     pub fn tick(&mut self, cx: &mut Context) {
-        if let Some(Sharding { keyspace, stage }) = cx.view().extension.sharding
+        if let Some(Sharding { keyspace, stage }) = cx.view().topology.sharding
             && let Some(attempt) = stage.attempt()
             && !cx.store.has_room_for_move(0)
         {
@@ -83,7 +83,7 @@ impl Copier {
             cx.tell_control(ToControl::Sharding(cx.epoch(), ShardingRequest { keyspace, transition }));
         }
         for keyspace in (0..u16::BITS as u8).map(KeyspaceId) {
-            if cx.view().extension.is_single(keyspace)
+            if cx.view().topology.is_single(keyspace)
                 && cx.is_retired(JournalId { partition: source_of(keyspace), keyspace })
             {
                 let request = ShardingRequest { keyspace, transition: Transition::AdoptSwitch };

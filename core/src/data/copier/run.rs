@@ -100,7 +100,7 @@ impl Run {
     fn try_advance(&mut self, cx: &mut Context) -> Result<Option<(PageRead, PageRange)>, StopReason> {
         self.targets.send(cx);
         let (now, applied) = (cx.now().mono, cx.store.journal(self.id).applied().index);
-        let pause = cx.view().extension.stage_of(self.id.keyspace).and_then(Stage::pause);
+        let pause = cx.view().topology.stage_of(self.id.keyspace).and_then(Stage::pause);
         let Some((position, totals)) = self.reader.position() else {
             // The barrier also gives an empty source a first step, from which on its steps can be pinned.
             let is_applied = self.barrier_index(cx, self.attempt).is_some_and(|index| index <= applied);

@@ -5,7 +5,7 @@
 //! node with a cluster port keeps serving until it can redirect every slot.
 
 use crate::base::{Micros, PartitionId};
-use crate::ring::ClusterView;
+use crate::ring::View;
 
 /// How long an accepted command may take to reach its shard. In a pipeline it can wait for the previous command's sync.
 const IN_TRANSIT: Micros = Micros::from_millis(50);
@@ -17,7 +17,7 @@ pub struct Parting {
 }
 
 impl Parting {
-    pub fn on_view(&mut self, now: Micros, view: &ClusterView) {
+    pub fn on_view(&mut self, now: Micros, view: &View) {
         let is_leaving = view.topology.member(view.me).is_some_and(|member| member.leaving);
         if !is_leaving || (0..view.topology.partition_count()).any(|p| view.owns(PartitionId(p))) {
             self.refuses_from = None;
@@ -45,10 +45,10 @@ mod tests {
     const NOW: Micros = Micros::from_secs(10);
 
     /// The view of a member that leaves, and has handed over all partitions.
-    fn handed_over() -> ClusterView {
-        let mut view = ClusterView::plain(fixture::view(5, 3));
-        view.view.me = MemberId(4);
-        let topology = Arc::make_mut(&mut view.view.topology);
+    fn handed_over() -> View {
+        let mut view = fixture::view(5, 3);
+        view.me = MemberId(4);
+        let topology = Arc::make_mut(&mut view.topology);
         topology.members[4].leaving = true;
         for state in &mut topology.partitions {
             state.owners.retain(|id| id.0 != 4);
@@ -57,9 +57,9 @@ mod tests {
         view
     }
 
-    fn with_ports(ports: &[u16], lagging: Vec<(MemberId, Epoch)>) -> ClusterView {
-        let mut view = ClusterView { lagging, ..handed_over() };
-        Arc::make_mut(&mut view.extension).cluster_ports =
+    fn with_ports(ports: &[u16], lagging: Vec<(MemberId, Epoch)>) -> View {
+        let mut view = View { lagging, ..handed_over() };
+        Arc::make_mut(&mut view.topology).cluster_ports =
             ports.iter().map(|id| (MemberId(*id), format!("n{id}:7000"))).collect();
         view.slot_map = Some(Arc::new(SlotMap::new(&view, "own:7000", None, 0)));
         view
@@ -71,7 +71,7 @@ mod tests {
         parting.on_view(NOW, &view);
         assert!(parting.refuses(NOW));
 
-        Arc::make_mut(&mut view.view.topology).members[4].leaving = false;
+        Arc::make_mut(&mut view.topology).members[4].leaving = false;
         parting.on_view(NOW, &view);
         assert!(!parting.refuses(NOW));
     }

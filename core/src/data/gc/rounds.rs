@@ -300,7 +300,7 @@ fn has_reached(cx: &Context, purpose: Purpose) -> bool {
 /// Whether no partition of a group moves.
 fn is_settled(cx: &Context, group: u8) -> bool {
     partitions_of(&cx.view().topology, group).all(|(partition, state)| {
-        state.next.is_empty() && state.releasing.is_empty() && !cx.view().extension.is_merging(partition)
+        state.next.is_empty() && state.releasing.is_empty() && !cx.view().topology.is_merging(partition)
     })
 }
 

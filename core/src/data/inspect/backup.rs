@@ -8,7 +8,7 @@ use crate::data::store::key::{cell_key, cell_of_hint, hint_key, partition_range,
 use crate::data::store::{JournalId, PageRead, Record};
 use crate::lsm::{Scan, ScanPage};
 use crate::message::{Head, JournalPage as Page, StepId};
-use crate::ring::{ClusterView, Keyspace, Mode};
+use crate::ring::{Keyspace, Mode, View};
 use crate::version::{Cell, Collected, Hlc};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -58,7 +58,7 @@ impl BackupSource<'_> {
         (cx.try_view().is_some() && !cx.status.is_void).then_some(BackupSource(cx))
     }
     /// The view by which the shard works.
-    pub fn view(&self) -> Arc<ClusterView> {
+    pub fn view(&self) -> Arc<View> {
         self.0.view().clone()
     }
     /// Whether a partition may lack acknowledged writes. It can be read all the same. `Err` is any other reason why it serves nothing.

@@ -69,7 +69,7 @@ pub fn gauged(cx: &Context) -> Counters {
         }
     });
     let is_counted =
-        |id: &JournalId| view.owns(id.partition) && !view.extension.is_hidden(id.keyspace, id.partition);
+        |id: &JournalId| view.owns(id.partition) && !view.topology.is_hidden(id.keyspace, id.partition);
     for (id, journal) in
         cx.store.journals().iter().filter(|(id, it)| is_counted(id) && it.state.summary.is_imported)
     {

@@ -64,7 +64,7 @@ use crate::base::trace::{Answered, Ended, Verb};
 use crate::base::{BTreeSet, Epoch, KeyspaceId, MemberId, Micros, Order, PartitionId, Random, ShardIndex};
 use crate::message::{Awaited, Decline, JournalMessage as Message, JournalPacket, JournalRequest};
 use crate::message::{KeyRange, OpId, RefusedWhy};
-use crate::ring::ClusterView;
+use crate::ring::View;
 
 use crate::value::{Transaction, Version, WriteSet};
 use crate::version::{Hlc, Stamp};
@@ -517,14 +517,14 @@ impl Journals {
     // --- views and regular work ---
 
     /// The view has changed from `old`.
-    pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+    pub fn on_view(&mut self, cx: &mut Context, old: Option<&View>) {
         for id in self.journals_in_use() {
             self.paxos.on_view(cx, &mut self.parts, id);
             self.parts.batcher.revise(cx, &self.paxos.leadership, id);
         }
         self.paxos.notice_lag(cx, old);
         self.plan_sweeps(cx);
-        if old.is_some_and(|old| old.extension.single & !cx.view().extension.single != 0) {
+        if old.is_some_and(|old| old.topology.single & !cx.view().topology.single != 0) {
             self.parts.waiters.on_switch(cx);
             self.parts.listener.on_switch(cx);
         }

@@ -40,9 +40,9 @@ impl Rerouter {
                     .any(|it| matches!(it, Command::Packed(it) if it.other_key.is_some()))
                 || (transaction.key() != key && view.partition_of(keyspace, transaction.key()) != partition)
         };
-        if view.extension.is_paused(keyspace) {
+        if view.topology.is_paused(keyspace) {
             self.0.push((keyspace, submission));
-        } else if !view.extension.is_single(keyspace) && submission.transactions.iter().any(is_scattered) {
+        } else if !view.topology.is_single(keyspace) && submission.transactions.iter().any(is_scattered) {
             submission.caller.refuse(cx, Refusal::CrossSlot);
         } else if !cx.serves(partition) {
             let (Submission { caller, transactions }, shard_count) = (submission, cx.config().shard_count);
@@ -59,7 +59,7 @@ impl Rerouter {
 
     /// Takes the submissions whose pause has ended.
     pub fn take_resumed(&mut self, cx: &Context) -> Vec<(KeyspaceId, Submission)> {
-        self.0.extract_if(.., |(keyspace, _)| !cx.view().extension.is_paused(*keyspace)).collect()
+        self.0.extract_if(.., |(keyspace, _)| !cx.view().topology.is_paused(*keyspace)).collect()
     }
 
     /// Refuses the submissions whose time is over.

@@ -12,7 +12,7 @@ use crate::base::{Bug, MemberId, Micros, Now, PartitionId, ShardIndex, VecMap};
 use crate::data::context::{Context, Envelope};
 use crate::data::store::group_of;
 use crate::message::{DataMessage, OpId};
-use crate::ring::{ClusterView, Liveness};
+use crate::ring::{Liveness, View};
 
 /// How long a member is waited for that says nothing.
 const ANSWER_TIMEOUT: Micros = Micros::from_millis(1_000);
@@ -56,7 +56,7 @@ pub struct CatchUp {
 
 impl CatchUp {
     /// Notices that this node has just started, or that others had taken it for gone.
-    pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+    pub fn on_view(&mut self, cx: &mut Context, old: Option<&View>) {
         if old.is_none_or(|old| old.returns != cx.view().returns) {
             self.begin(cx);
         }

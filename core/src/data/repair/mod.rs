@@ -25,7 +25,7 @@ use super::journal::Journals;
 use super::pending::PartId;
 use crate::base::{MemberId, Now, PartitionId};
 use crate::message::{DataMessage, OpId, WriteAnswer};
-use crate::ring::ClusterView;
+use crate::ring::View;
 
 use catch_up::CatchUp;
 use handoff::Handoff;
@@ -96,12 +96,12 @@ impl Repair {
     }
 
     /// The topology has changed from that of `old`.
-    pub fn on_topology(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+    pub fn on_topology(&mut self, cx: &mut Context, old: Option<&View>) {
         release::empty_if_void(cx);
         self.transfer.on_topology(cx, old);
         self.room.on_topology(cx);
     }
-    pub fn on_view(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+    pub fn on_view(&mut self, cx: &mut Context, old: Option<&View>) {
         self.catch_up.on_view(cx, old);
         self.handoff.tell_returned(cx);
     }

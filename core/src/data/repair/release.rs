@@ -11,7 +11,7 @@ use crate::base::trace::Kind;
 use crate::base::{Bug, Epoch, MemberId, Members, PartitionId};
 use crate::data::context::Context;
 use crate::data::io::ToControl;
-use crate::ring::{ClusterView, Folder, PartitionState};
+use crate::ring::{Folder, PartitionState, View};
 
 #[inline] // For every partition, ten times a second.
 pub fn drop_if_released(cx: &mut Context, partition: PartitionId, state: &PartitionState) {
@@ -24,7 +24,7 @@ pub fn drop_if_released(cx: &mut Context, partition: PartitionId, state: &Partit
     let is_released = !owns && !state.releasing.contains(&me);
     // What it holds may be all that is left of some writes.
     let may_be_needed = |cx: &Context| {
-        cx.status.is_void || cx.view().folder != Folder::Current || cx.view().extension.is_merging(partition)
+        cx.status.is_void || cx.view().folder != Folder::Current || cx.view().topology.is_merging(partition)
     };
     if (is_released || is_early)
         && cx.store.holds(partition)
@@ -58,12 +58,12 @@ fn awaits_others(cx: &Context) -> bool {
     let (view, topology) = (cx.view(), &*cx.view().topology);
     // Rounds need settled partitions, and a move may wait for this very refill.
     let is_settled = topology.partitions.iter().all(|it| it.next.is_empty() && it.releasing.is_empty())
-        && view.extension.merging.is_empty();
+        && view.topology.merging.is_empty();
     // Damaged hints cannot be delivered. Those for a member that is away would have to go to this node too.
     let has_hints = !cx.store.is_damaged()
         && cx.store.hints().targets().any(|target| topology.member(target).is_some_and(|it| !it.away));
     let awaits_round = has_hints || cx.groups().any(|group| cx.status.redundant_groups & 1 << group == 0);
-    view.extension.has_asked_for_refill(topology, view.me)
+    view.topology.has_asked_for_refill(view.me)
         && (view.refill.wait.is_some() || (is_settled && awaits_round))
 }
 
@@ -78,19 +78,19 @@ fn can_be_refilled(cx: &Context) -> bool {
     cx.partitions().filter(|partition| view.owns(*partition)).all(|partition| {
         let others = cx.partition(partition).owners.iter().filter(|owner| **owner != view.me).count();
         let (sources, enough) = sources(view, partition, cx.partition(partition));
-        // Only an extension says whether owners that are being refilled may have had writes of their own.
-        let needed = if view.extension.is_in_force() { enough.max(1) } else { enough.max(others) };
+        // Only a topology with journals says whether owners that are being refilled may have had writes of their own.
+        let needed = if view.topology.has_journals() { enough.max(1) } else { enough.max(others) };
         let up = sources.iter().filter(|source| view.is_surely_up(**source)).count();
         up >= needed.min(others)
-            && !view.extension.is_at_risk(partition)
-            && !view.extension.is_merging(partition)
+            && !view.topology.is_at_risk(partition)
+            && !view.topology.is_merging(partition)
     })
 }
 
 /// Members that a partition can be merged from, and how many of them are enough: with fewer, a write acknowledged by W owners
 /// could be missed.
-pub fn sources(view: &ClusterView, partition: PartitionId, state: &PartitionState) -> (Members, usize) {
-    if view.extension.is_merging(partition) {
+pub fn sources(view: &View, partition: PartitionId, state: &PartitionState) -> (Members, usize) {
+    if view.topology.is_merging(partition) {
         let members = view.topology.members.iter().filter(|member| member.id != view.me && member.has_copy());
         let all: Members = members.map(|member| member.id).collect();
         let count = all.len();

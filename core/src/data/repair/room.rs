@@ -34,8 +34,7 @@ impl RoomReports {
             // A stop ends when there is room, also if no page is wanted any more.
             cx.has_room_for_page(stop.partition, stop.journal, 0);
         }
-        let is_move_waiting =
-            cx.status.stop.is_some() || view.extension.waiting_for(view.me).next().is_some();
+        let is_move_waiting = cx.status.stop.is_some() || view.topology.waiting_for(view.me).next().is_some();
         cx.store.make_room(now, is_move_waiting);
         let patience = if cx.store.is_compacting() { STOP_MIN_COMPACTING } else { STOP_MIN };
         let stop = cx.status.stop.filter(|(_, since)| *since + patience <= now).map(|(stop, _)| stop);

@@ -27,7 +27,7 @@ use crate::data::store::key::{place_of, range_from};
 use crate::data::store::{HashPage, PageRange, PageResult, Paging, ReadResult, Until, branch_of, group_of};
 use crate::data::timers::transfer_time_of;
 use crate::message::{DataMessage, OpId, PagedCell, Position, Pull, TreeSums, WriteAnswer};
-use crate::ring::{ClusterView, Liveness, PartitionState, Report};
+use crate::ring::{Liveness, PartitionState, Report, View};
 use crate::version::Hlc;
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -99,14 +99,14 @@ struct Want {
 
 /// Whether an owner has to be merged from, whoever else was. What it holds goes when the partition does, and the other copy of
 /// some write may have been a hint that a lost member kept. One that leaves is waited for.
-fn is_needed(view: &ClusterView, state: &PartitionState, owner: MemberId) -> bool {
+fn is_needed(view: &View, state: &PartitionState, owner: MemberId) -> bool {
     let gives_up = !state.next.is_empty() && state.owners.contains(&owner) && !state.next.contains(&owner);
     let can_serve = view.is_usable(owner) && !view.behind.contains(&owner);
     gives_up && (can_serve || view.topology.member(owner).is_some_and(|member| member.leaving))
 }
 
 /// Whether a source answers. A source of a merging partition may be refilling itself.
-fn can_be_asked(view: &ClusterView, source: MemberId) -> bool {
+fn can_be_asked(view: &View, source: MemberId) -> bool {
     view.liveness_of(source) != Liveness::Down && view.unreachable.binary_search(&source).is_err()
 }
 
@@ -162,7 +162,7 @@ impl Transfer {
     }
 
     /// The topology changed: what does this node gain, lose or refill?
-    pub fn on_topology(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+    pub fn on_topology(&mut self, cx: &mut Context, old: Option<&View>) {
         let (view, me) = (cx.view().clone(), cx.me());
         // One that was away waits until the others know that it is back.
         let (is_back, is_refilling) = (!view.topology.is_away(me), cx.is_refilling());
@@ -171,11 +171,11 @@ impl Transfer {
             if view.owns(partition) && !old.is_some_and(|old| old.owns(partition)) {
                 cx.store.actors().forget(partition);
             }
-            let merges = view.extension.is_merging(partition) && state.owners.contains(&me) && is_back;
+            let merges = view.topology.is_merging(partition) && state.owners.contains(&me) && is_back;
             if cx.has_bug(Bug::RecoverKeepsOneCopy)
                 && merges
                 && state.owners.first() != Some(&me)
-                && !old.is_some_and(|old| old.extension.is_merging(partition))
+                && !old.is_some_and(|old| old.topology.is_merging(partition))
             {
                 let _ = cx.store.drop_partition(partition);
             }
@@ -187,7 +187,7 @@ impl Transfer {
                 self.merged.remove(&partition);
                 self.forget(cx, partition);
                 if wanted.is_some() {
-                    let is_deferred = view.extension.is_learning && !is_refill && !merges;
+                    let is_deferred = view.topology.is_learning && !is_refill && !merges;
                     self.wanted.insert(
                         partition,
                         Want {
@@ -431,7 +431,7 @@ impl Transfer {
         let state = cx.partition(partition);
         let is_complete = state.owners.contains(&cx.me()) && !cx.is_refilling();
         // Before this node has adopted the move it may still take writes that the new owner will not be sent.
-        if state.since < epoch || !(is_complete || cx.view().extension.is_merging(partition)) {
+        if state.since < epoch || !(is_complete || cx.view().topology.is_merging(partition)) {
             return cx.send(from, partition, DataMessage::PullPage { op, page: None, through: Hlc(0) });
         }
         if cx.has_bug(Bug::PullForgetsKeyspace) {

@@ -9,7 +9,7 @@ use super::{JournalId, Store};
 use crate::base::{KeyspaceId, PartitionId};
 use crate::data::io::Wanted;
 use crate::lsm::TOUCH_COUNT;
-use crate::ring::{ClusterView, Mode};
+use crate::ring::{Mode, View};
 use crate::value::{hash_of, key_head};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -39,7 +39,7 @@ impl Store {
     #[inline]
     pub fn prefetch<'a, T>(
         &mut self,
-        view: &ClusterView,
+        view: &View,
         done: usize,
         rest: &'a [T],
         key_of: impl Fn(&'a T) -> Option<Wanted<'a>>,
@@ -51,7 +51,7 @@ impl Store {
     }
 
     /// Prefetches keys of one partition.
-    pub fn prefetch_in(&mut self, view: &ClusterView, partition: PartitionId, wanted: &[Wanted<'_>]) {
+    pub fn prefetch_in(&mut self, view: &View, partition: PartitionId, wanted: &[Wanted<'_>]) {
         for chunk in wanted.chunks(TOUCH_COUNT).filter(|chunk| chunk.len() >= WORTH_COUNT) {
             self.touch(view, chunk.iter().map(|it| (partition, *it)));
         }
@@ -89,7 +89,7 @@ impl Store {
         }
     }
 
-    fn touch<'a>(&mut self, view: &ClusterView, wanted: impl Iterator<Item = (PartitionId, Wanted<'a>)>) {
+    fn touch<'a>(&mut self, view: &View, wanted: impl Iterator<Item = (PartitionId, Wanted<'a>)>) {
         let (mut found, mut written, mut lengths) = ([0; TOUCH_COUNT], [0; TOUCH_COUNT], [0; TOUCH_COUNT]);
         let mut places = [(PartitionId(0), KeyspaceId(0), 0); TOUCH_COUNT];
         let (mut count, mut written_count, mut owned) = (0, 0, 0);

@@ -89,7 +89,7 @@ impl Alone {
             unreadable: Vec::new(),
             disk_queue: Vec::new(),
         };
-        alone.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(alone.view.clone()))));
+        alone.tell(Input::View(Arc::new(alone.view.clone())));
         alone.come_home(0);
         alone
     }
@@ -103,7 +103,7 @@ impl Alone {
         let config = Config { entropy: self.starts << 20, page_cells_max, cells_at_open: 0, ..config() };
         let config = Config { checkpoint_from_bytes: self.checkpoint_from_bytes, ..config };
         self.shard = Shard::open(self.now, config, &mut self.disk, &mut self.cache).unwrap().0;
-        self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
+        self.tell(Input::View(Arc::new(self.view.clone())));
         self.come_home(0);
     }
     /// Every member says how many hints it keeps for this one, until it asks no more.
@@ -120,7 +120,7 @@ impl Alone {
     /// Changes the topology without a new epoch.
     pub fn arrange(&mut self, change: impl Fn(&mut Topology)) {
         change(Arc::make_mut(&mut self.view.topology));
-        self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
+        self.tell(Input::View(Arc::new(self.view.clone())));
     }
     /// The topology changes: its epoch is the next one, and so is that of the partition that `change` returns.
     pub fn decide(&mut self, partition: PartitionId, change: impl Fn(&mut PartitionState)) {
@@ -129,7 +129,7 @@ impl Alone {
         let state = &mut topology.partitions[usize::from(partition.0)];
         state.since = topology.epoch;
         change(state);
-        self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
+        self.tell(Input::View(Arc::new(self.view.clone())));
     }
 
     /// The topology after so many epochs has another durability, behind the fence.
@@ -138,7 +138,7 @@ impl Alone {
         topology.epoch.0 += epochs;
         topology.keyspaces[0].durability = durability;
         topology.partitions.iter_mut().for_each(|state| state.since = topology.epoch);
-        self.tell(Input::View(Arc::new(crate::ring::ClusterView::plain(self.view.clone()))));
+        self.tell(Input::View(Arc::new(self.view.clone())));
     }
 
     pub fn tell(&mut self, input: Input) {

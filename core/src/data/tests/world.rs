@@ -10,7 +10,6 @@ use crate::data::{
 use crate::lsm::{BlockCache, Purpose};
 use crate::message::Protocols;
 use crate::message::{Ballot, DataMessage};
-use crate::ring::{ClusterView, Extension};
 use crate::ring::{Keyspace, Liveness, PartitionState, Report, Topology, View, fixture};
 use crate::storage::MemoryDisk;
 use crate::value::{Held, Kind, Meter, Version};
@@ -51,7 +50,7 @@ pub(super) struct World {
     now: Micros,
     members: Vec<Member>,
     view: View,
-    /// See [`Extension::single`].
+    /// See [`Topology::single`].
     single: u16,
     wires: Vec<Sent>,
     /// Which messages are held back, until the test lets them go.
@@ -245,12 +244,10 @@ impl World {
         for (index, member) in self.members.iter_mut().enumerate() {
             let view = View { me: MemberId(index as u16), ..self.view.clone() };
             let now = Now { wall: clocks.wall + member.ahead, ..clocks };
-            let extension = Arc::new(Extension { protocol, single: self.single, ..Extension::default() });
+            let topology =
+                Arc::new(Topology { protocol, single: self.single, ..Topology::clone(&view.topology) });
             let clocks = offsets.iter().copied().filter(|(id, _)| *id != view.me).collect();
-            member.shard.handle(
-                now,
-                Input::View(Arc::new(ClusterView { extension, clocks, ..ClusterView::plain(view) })),
-            );
+            member.shard.handle(now, Input::View(Arc::new(View { topology, clocks, ..view })));
         }
     }
     /// Lets so many milliseconds go by.

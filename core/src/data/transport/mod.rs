@@ -34,7 +34,7 @@ use super::timing::{OUTGOING_CHUNKS_KEPT_FOR, SILENT_AFTER, TICK_EVERY};
 use crate::base::{BTreeSet, Bug, KeyspaceId, MemberId, Micros, Order, PartitionId};
 use crate::base::{Sabotage, ShardIndex, VecMap};
 use crate::message::{Awaited, JournalMessage as Message, JournalPacket, OpId};
-use crate::ring::{ClusterView, Liveness};
+use crate::ring::{Liveness, View};
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use chunks::{Incoming, Next, Outgoing};
 use contact::{Contact, Stopwatch, time_to_store};
@@ -75,7 +75,7 @@ pub struct Transport {
     now: Micros,
     /// The end of this shard's last pause.
     resumed_at: Micros,
-    view: Option<Arc<ClusterView>>,
+    view: Option<Arc<View>>,
     /// By member: its number of shards, or this node's if that is greater.
     lane_counts: VecMap<MemberId, u8>,
     links: VecMap<Lane, Link>,
@@ -119,7 +119,7 @@ impl Transport {
         }
     }
 
-    pub fn set_view(&mut self, view: Arc<ClusterView>) {
+    pub fn set_view(&mut self, view: Arc<View>) {
         self.view = Some(view);
     }
 
@@ -164,7 +164,7 @@ impl Transport {
         lane_of(member, partition, self.lane_counts.get(&member).copied().unwrap_or(ShardIndex::COUNT_MAX))
     }
 
-    fn view(&self) -> &ClusterView {
+    fn view(&self) -> &View {
         self.view.as_ref().expect("the shard has a view before it talks to peers")
     }
 

@@ -25,7 +25,7 @@ fn ends() -> [End; 2] {
     [0, 1].map(|me| {
         let config = Config { chunk_bytes: CHUNK_BYTES as u32, ..crate::data::tests::config() };
         let mut transport = Transport::new(Micros::from_secs(100), &config);
-        let view = ClusterView::plain(View { me: MemberId(me), ..fixture::view(2, 2) });
+        let view = View { me: MemberId(me), ..fixture::view(2, 2) };
         transport.set_view(Arc::new(view));
         End { transport, ops: OpIds::new(1), peer: MemberId(1 - me) }
     })

@@ -30,7 +30,7 @@ pub enum Trust {
 }
 
 impl Trust {
-    /// That of a member, by the lists of a topology's extension.
+    /// That of a member, by the lists of a topology.
     pub fn of(member: MemberId, misled: &[MemberId], old_copies: &[MemberId]) -> Trust {
         match (old_copies.contains(&member), misled.contains(&member)) {
             (true, _) => Trust::Old,

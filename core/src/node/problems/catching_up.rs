@@ -4,13 +4,13 @@ use super::{Code, Facts, Problem, Severity, duration};
 use crate::control::{Departure, Leave};
 use crate::data::{NoRoom, Progress};
 use crate::node::remedy::Remedy;
-use crate::ring::{ClusterView, Liveness};
+use crate::ring::{Liveness, View};
 use alloc::{format, string::String};
 
 /// A node that is behind for less than so many seconds has no problem.
 pub const CATCHING_UP_SECONDS: u64 = 5;
 
-pub(super) fn problem(view: &ClusterView, facts: &Facts) -> Option<Problem> {
+pub(super) fn problem(view: &View, facts: &Facts) -> Option<Problem> {
     let name = &facts.name;
     // The refill may begin in a moment.
     let is_lasting = |it: &NoRoom| !it.may_refill || it.seconds >= CATCHING_UP_SECONDS;
@@ -22,7 +22,7 @@ pub(super) fn problem(view: &ClusterView, facts: &Facts) -> Option<Problem> {
             missing_bytes.div_ceil(1 << 20),
             if may_refill { format!(", or it is refilled {}", awaited(view)) } else { String::new() },
         );
-        let is_new = view.extension.newcomers.contains(&view.me);
+        let is_new = view.topology.newcomers.contains(&view.me);
         let remedy = if is_new { Remedy::MakeRoomOrDrain(name.clone()) } else { Remedy::MakeRoomToCatchUp };
         return Some(Problem::new(Code::NoRoomToCatchUp, Severity::Critical, message, remedy));
     }
@@ -39,14 +39,14 @@ pub(super) fn problem(view: &ClusterView, facts: &Facts) -> Option<Problem> {
 }
 
 /// A new node stops before its disk refuses a copy, so its journals know of no shortage.
-fn no_room_to_join(view: &ClusterView, facts: &Facts) -> Option<NoRoom> {
-    let keyspace = facts.disks.own_journal.filter(|_| view.extension.newcomers.contains(&view.me))?;
+fn no_room_to_join(view: &View, facts: &Facts) -> Option<NoRoom> {
+    let keyspace = facts.disks.own_journal.filter(|_| view.topology.newcomers.contains(&view.me))?;
     let missing_bytes = facts.disks.members.get(&view.me)?.missing_bytes?;
     Some(NoRoom { keyspace, missing_bytes, seconds: 0, may_refill: false })
 }
 
 /// Says what the refill of this node waits for.
-fn awaited(view: &ClusterView) -> String {
+fn awaited(view: &View) -> String {
     let topology = &*view.topology;
     let refill = Departure::new(view.me, Leave::Refill);
     if let Some(obstacle) = refill.obstacle(topology, |id| view.liveness_of(id) == Liveness::Down) {

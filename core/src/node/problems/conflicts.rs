@@ -2,18 +2,18 @@
 //! advice here deletes a folder.
 
 use super::{Code, List, Remedy, listed};
-use crate::ring::{ClusterView, Conflict, ConflictKind, Folder};
+use crate::ring::{Conflict, ConflictKind, Folder, View};
 use alloc::{format, string::String, vec::Vec};
 
 /// The first of the conflicts of these kinds, and the names of all.
-fn find<'a>(view: &'a ClusterView, kinds: &[ConflictKind]) -> Option<(&'a Conflict, String)> {
+fn find<'a>(view: &'a View, kinds: &[ConflictKind]) -> Option<(&'a Conflict, String)> {
     let found = || view.conflicts.iter().filter(|conflict| kinds.contains(&conflict.kind));
     Some((found().next()?, listed(&found().map(|conflict| conflict.name.as_str()).collect::<Vec<_>>())))
 }
 
 impl List {
     /// Returns whether these problems explain all that the node would list about its members.
-    pub(super) fn of_conflicts(&mut self, view: &ClusterView, name: &str) -> bool {
+    pub(super) fn of_conflicts(&mut self, view: &View, name: &str) -> bool {
         use ConflictKind::*;
         let is_stopped = matches!(view.folder, Folder::SecondCluster | Folder::Replaced);
         let effect = if is_stopped { format!("; {name} serves nothing") } else { String::new() };

@@ -4,11 +4,11 @@ use super::{Code, Facts, Problem, Severity, listed};
 use crate::base::{MemberId, Order};
 use crate::data::LargeCell;
 use crate::node::remedy::Remedy;
-use crate::ring::{ClusterView, zones};
+use crate::ring::{View, zones};
 use alloc::{format, vec::Vec};
 
 /// Partitions that are spread over fewer zones than there are. This node knows its own zone before the others do.
-pub(super) fn crowded_zones(view: &ClusterView, facts: &Facts) -> Option<Problem> {
+pub(super) fn crowded_zones(view: &View, facts: &Facts) -> Option<Problem> {
     let topology = &*view.topology;
     let zone_of = |id: &MemberId| match &facts.pending_zone {
         Some(zone) if *id == view.me => zone.as_str(),
@@ -38,15 +38,15 @@ pub(super) fn crowded_zones(view: &ClusterView, facts: &Facts) -> Option<Problem
 }
 
 /// Members have left, and too few stay for the copies that each key had. A cluster that was never larger is not listed.
-pub(super) fn too_few_members(view: &ClusterView) -> Option<Problem> {
+pub(super) fn too_few_members(view: &View) -> Option<Problem> {
     let staying = view.topology.members.iter().filter(|member| !member.leaving).count();
-    let had = usize::from(view.extension.former_copies);
+    let had = usize::from(view.topology.former_copies);
     let message = format!("too few members are left for {had} copies of each key: it has only {staying}");
     (staying < had).then(|| Problem::new(Code::TooFewMembers, Severity::Warning, message, Remedy::AddNode))
 }
 
 /// Only the log names the key, because users who may see the status need not be allowed to see keys.
-pub(super) fn unsendable_key(view: &ClusterView, facts: &Facts) -> Option<Problem> {
+pub(super) fn unsendable_key(view: &View, facts: &Facts) -> Option<Problem> {
     let LargeCell { keyspace, bytes, .. } =
         facts.unsendable.as_ref().filter(|_| view.topology.members.len() > 1)?;
     let message = format!(

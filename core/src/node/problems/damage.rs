@@ -3,22 +3,22 @@
 use super::{Code, Problem, Severity, names, start_or_remove};
 use crate::control::{Departure, Leave};
 use crate::node::remedy::Remedy;
-use crate::ring::{ClusterView, Liveness, RefillWait};
+use crate::ring::{Liveness, RefillWait, View};
 use alloc::{format, string::String};
 
-pub(super) fn problem(view: &ClusterView, name: &str) -> Option<Problem> {
+pub(super) fn problem(view: &View, name: &str) -> Option<Problem> {
     let (outlook, remedy) = view.refill.is_damaged.then(|| outlook(view, name))?;
     let message = format!("the disk of {name} has returned damaged data; {outlook}");
     Some(Problem::new(Code::DiskFailed, Severity::Critical, message, remedy))
 }
 
 /// Says what becomes of the damaged data, and what an operator can do.
-fn outlook(view: &ClusterView, name: &str) -> (String, Remedy) {
+fn outlook(view: &View, name: &str) -> (String, Remedy) {
     let (topology, replace) = (&*view.topology, Remedy::ReplaceDisk(name.into()));
     let is_down = |id| view.liveness_of(id) == Liveness::Down;
     let refill = Departure::new(view.me, Leave::Refill);
     let is_under_way = refill.is_under_way(topology);
-    if !view.extension.merging.is_empty() && !view.extension.has_asked_for_refill(topology, view.me) {
+    if !view.topology.merging.is_empty() && !view.topology.has_asked_for_refill(view.me) {
         let outlook = "it keeps its data while partitions are merged from all members";
         return (outlook.into(), Remedy::AwaitOrReplaceDisk(name.into()));
     }
@@ -50,7 +50,7 @@ fn outlook(view: &ClusterView, name: &str) -> (String, Remedy) {
 }
 
 /// Puts a wait into words.
-pub(super) fn reason(view: &ClusterView, wait: RefillWait) -> String {
+pub(super) fn reason(view: &View, wait: RefillWait) -> String {
     let name = |id| names(view, |member| member.id == id);
     match wait {
         RefillWait::Upgrade => "the cluster has not switched to peer protocol 7 yet".into(),

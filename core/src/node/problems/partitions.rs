@@ -2,16 +2,16 @@
 
 use super::{Code, Facts, Problem, Severity};
 use crate::node::remedy::Remedy;
-use crate::ring::{ClusterView, members_served};
+use crate::ring::{View, members_served};
 use alloc::format;
 
 /// A partition is moved and refilled as a whole. At 100 MB/s, one of this size takes nine minutes.
 const PARTITION_GIB_MAX: u64 = 50;
 
 /// A single database lies in one partition however many there are, so only sharded ones count.
-pub(super) fn outgrown(view: &ClusterView, facts: &Facts) -> Option<Problem> {
+pub(super) fn outgrown(view: &View, facts: &Facts) -> Option<Problem> {
     let topology = &*view.topology;
-    if topology.keyspaces.iter().all(|keyspace| view.extension.is_single(keyspace.id)) {
+    if topology.keyspaces.iter().all(|keyspace| view.topology.is_single(keyspace.id)) {
         return None;
     }
     let count = topology.partition_count();

@@ -4,7 +4,7 @@ use super::{Code, Disk, Facts, Problem, Severity};
 use crate::base::{MemberId, Order, PartitionId};
 use crate::control::{DeparturePlan, DiskForecast};
 use crate::node::remedy::Remedy;
-use crate::ring::{ClusterView, Member, zones};
+use crate::ring::{Member, View, zones};
 use alloc::{format, vec::Vec};
 
 /// The loss of so many members is worked out, and of at most so many in one zone. Each takes a claim.
@@ -12,15 +12,15 @@ const LOSS_COUNT_MAX: usize = 8;
 const LOSSES_IN_ZONE_MAX: usize = 2;
 
 /// One problem for each member that moves wait for. Before the gate a move cannot be put off, so it only stands still.
-pub(super) fn waiting_moves(view: &ClusterView, facts: &Facts) -> Vec<Problem> {
-    let (topology, extension) = (&*view.topology, &*view.extension);
+pub(super) fn waiting_moves(view: &View, facts: &Facts) -> Vec<Problem> {
+    let topology = &*view.topology;
     let problem = |Member { id, name, .. }: &Member| {
         let missing_bytes = facts.disks.members.get(id).and_then(|disk| disk.missing_bytes);
         let count = match missing_bytes {
             Some(_) if !view.allows_protocol_7() => {
                 topology.partitions.iter().filter(|state| state.is_gained_by(*id)).count()
             }
-            _ => extension.waiting_for(*id).count(),
+            _ => topology.waiting_for(*id).count(),
         };
         let message = format!("the move of {count} partitions to {name} waits: its disk lacks room");
         let remedy = Remedy::MakeRoomForMove {
@@ -35,13 +35,13 @@ pub(super) fn waiting_moves(view: &ClusterView, facts: &Facts) -> Vec<Problem> {
 
 /// Whether the drain of a member would end its shortage. Beside a departure, the drain of an owner would give the others still
 /// more to take.
-fn may_drain(view: &ClusterView, id: MemberId) -> bool {
-    view.extension.newcomers.contains(&id) || view.topology.members.iter().all(|member| !member.leaving)
+fn may_drain(view: &View, id: MemberId) -> bool {
+    view.topology.newcomers.contains(&id) || view.topology.members.iter().all(|member| !member.leaving)
 }
 
 /// A joiner stops before its disk is full. It lists `disk-full` all the same, because alerts and programs know a node that is too
 /// small for its share by that code. One that has to take the share of a member that leaves is not too small.
-pub(super) fn too_small(view: &ClusterView, facts: &Facts) -> Option<Problem> {
+pub(super) fn too_small(view: &View, facts: &Facts) -> Option<Problem> {
     if matches!(facts.disk, Disk::Full { .. }) || !may_drain(view, view.me) {
         return None;
     }
@@ -65,9 +65,9 @@ pub(super) fn unstored_value(facts: &Facts) -> Option<Problem> {
 }
 
 /// The others could not take the share of a member. It is judged while no partition moves.
-pub(super) fn no_spare_room(view: &ClusterView, facts: &Facts) -> Option<Problem> {
+pub(super) fn no_spare_room(view: &View, facts: &Facts) -> Option<Problem> {
     let (topology, disks) = (&*view.topology, &*facts.disks);
-    if disks.members.is_empty() || view.extension.moving_count(topology) > 0 {
+    if disks.members.is_empty() || view.topology.moving_count() > 0 {
         return None;
     }
     let (lost, shortage) = largest_holders(view, facts).into_iter().find_map(|lost| {
@@ -80,7 +80,7 @@ pub(super) fn no_spare_room(view: &ClusterView, facts: &Facts) -> Option<Problem
 }
 
 /// Returns the members that hold most, unless each disk could take all of theirs.
-fn largest_holders(view: &ClusterView, facts: &Facts) -> Vec<MemberId> {
+fn largest_holders(view: &View, facts: &Facts) -> Vec<MemberId> {
     let (topology, disks) = (&*view.topology, &*facts.disks);
     let mut holders: Vec<(u64, MemberId)> = topology.members.iter().map(|member| (0, member.id)).collect();
     for (partition, state) in (0..).map(PartitionId).zip(&topology.partitions) {

@@ -2,11 +2,11 @@
 
 use super::{Code, Problem, Severity};
 use crate::node::remedy::Remedy;
-use crate::ring::{ClusterView, Sharding, Stage};
+use crate::ring::{Sharding, Stage, View};
 use alloc::format;
 
-pub(super) fn stopped(view: &ClusterView) -> Option<Problem> {
-    let Sharding { keyspace, stage: Stage::Stopped(reason) } = view.extension.sharding? else { return None };
+pub(super) fn stopped(view: &View) -> Option<Problem> {
+    let Sharding { keyspace, stage: Stage::Stopped(reason) } = view.topology.sharding? else { return None };
     let message = format!(
         "the sharding of keyspace {} has stopped, because {}: it is still single, and its commands behave as in a \
          sharded one",

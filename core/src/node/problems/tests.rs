@@ -7,15 +7,15 @@ use alloc::{sync::Arc, vec};
 
 const NOW: Now = Now { mono: Micros(0), wall: Micros(1_000_000_000_000) };
 
-fn cluster(members: u16) -> ClusterView {
-    ClusterView::plain(fixture::view(members, 3))
+fn cluster(members: u16) -> View {
+    fixture::view(members, 3)
 }
 
-fn list(view: &ClusterView) -> Vec<Problem> {
+fn list(view: &View) -> Vec<Problem> {
     problems(NOW, Some(view), &Facts { name: "n0".into(), ..Facts::default() })
 }
 
-fn codes(view: &ClusterView) -> Vec<Code> {
+fn codes(view: &View) -> Vec<Code> {
     list(view).iter().map(|problem| problem.code).collect()
 }
 
@@ -27,7 +27,7 @@ fn a_healthy_node_has_no_problems() {
 #[test]
 fn one_dead_member_of_three_names_node_remove() {
     let mut view = cluster(3);
-    view.view.liveness = vec![(MemberId(2), Liveness::Down)];
+    view.liveness = vec![(MemberId(2), Liveness::Down)];
     assert_eq!(codes(&view), [Code::MemberDown]);
     let later = problems(NOW, Some(&view), &Facts { uncollected_seconds: 601, ..Facts::default() });
     assert_eq!(later.iter().map(|it| it.code).collect::<Vec<_>>(), [Code::MemberDown, Code::RemovalHeldUp]);
@@ -38,7 +38,7 @@ fn one_dead_member_of_three_names_node_remove() {
 #[test]
 fn older_members_are_named_and_nobody_is_told_to_remove_them() {
     let mut view = cluster(3);
-    view.view.liveness = vec![(MemberId(1), Liveness::Down), (MemberId(2), Liveness::Down)];
+    view.liveness = vec![(MemberId(1), Liveness::Down), (MemberId(2), Liveness::Down)];
     let facts = Facts { older: vec![MemberId(1), MemberId(2)], ..Facts::default() };
     let [problem] = &problems(NOW, Some(&view), &facts)[..] else { panic!("not one problem") };
     assert_eq!((problem.code, problem.severity), (Code::OlderMember, Severity::Critical));
@@ -48,7 +48,7 @@ fn older_members_are_named_and_nobody_is_told_to_remove_them() {
 #[test]
 fn a_member_that_the_gate_has_left_behind_is_named_and_hides_no_other_problem() {
     let mut view = cluster(3);
-    view.view.liveness = vec![(MemberId(1), Liveness::Down), (MemberId(2), Liveness::Down)];
+    view.liveness = vec![(MemberId(1), Liveness::Down), (MemberId(2), Liveness::Down)];
     let facts = Facts { left_behind: vec![MemberId(2)], ..Facts::default() };
     let (older, others): (Vec<_>, Vec<_>) =
         problems(NOW, Some(&view), &facts).into_iter().partition(|it| it.code == Code::OlderMember);
@@ -60,8 +60,8 @@ fn a_member_that_the_gate_has_left_behind_is_named_and_hides_no_other_problem() 
 fn a_keyspace_that_needs_all_owners_has_no_quorum_without_one_unless_another_stands_in() {
     for (members, is_refused) in [(3, true), (4, false)] {
         let mut view = cluster(members);
-        Arc::make_mut(&mut view.view.topology).keyspaces[0].w = 3;
-        view.view.liveness = vec![(MemberId(2), Liveness::Down)];
+        Arc::make_mut(&mut view.topology).keyspaces[0].w = 3;
+        view.liveness = vec![(MemberId(2), Liveness::Down)];
         assert_eq!(codes(&view).contains(&Code::NoQuorum), is_refused);
         assert_eq!(list(&view)[0].next_step.contains("`kvorum keyspace alter 0`"), is_refused);
     }
@@ -70,7 +70,7 @@ fn a_keyspace_that_needs_all_owners_has_no_quorum_without_one_unless_another_sta
 #[test]
 fn the_last_node_of_three_has_no_quorum_although_nobody_is_down() {
     let mut view = cluster(3);
-    view.view.liveness = vec![(MemberId(1), Liveness::Suspect), (MemberId(2), Liveness::Suspect)];
+    view.liveness = vec![(MemberId(1), Liveness::Suspect), (MemberId(2), Liveness::Suspect)];
     let [problem] = &list(&view)[..] else { panic!("{:?}", list(&view)) };
     assert_eq!((problem.code, problem.severity), (Code::NoQuorum, Severity::Critical));
     assert!(problem.message.contains("n1, n2") && problem.next_step.contains("kvorum recover"));
@@ -86,14 +86,14 @@ fn old_copies_need_the_operator_only_if_too_few_others_are_left() {
     view.folder = Folder::PutBack;
     assert_eq!(codes(&view), [Code::LossNotAccepted, Code::FolderPutBack]);
     let mut view = cluster(5);
-    Arc::make_mut(&mut view.extension).at_risk = vec![PartitionId(3)];
+    Arc::make_mut(&mut view.topology).at_risk = vec![PartitionId(3)];
     assert!(list(&view)[0].next_step.contains("`kvorum node accept-loss`"));
 }
 
 #[test]
 fn an_old_copy_and_a_lost_disk_of_three_name_recover() {
     let mut view = cluster(3);
-    (view.put_back, view.view.liveness) = (vec![MemberId(1)], vec![(MemberId(2), Liveness::Suspect)]);
+    (view.put_back, view.liveness) = (vec![MemberId(1)], vec![(MemberId(2), Liveness::Suspect)]);
     assert_eq!(codes(&view), [Code::NoQuorum, Code::FolderPutBack]);
     view.emptied = vec![MemberId(2)];
     assert_eq!(codes(&view), [Code::MajorityLost, Code::FolderPutBack]);
@@ -117,7 +117,7 @@ fn a_clock_that_holds_up_removal_is_named() {
 fn two_owners_whose_clocks_disagree_are_critical() {
     let severity = |members, ahead_ms: i64| {
         let clocks = vec![(MemberId(1), wall_offset_ms(NOW) + ahead_ms)];
-        list(&ClusterView { clocks, ..ClusterView::plain(fixture::view(members, members as u8)) })[0].severity
+        list(&View { clocks, ..fixture::view(members, members as u8) })[0].severity
     };
     assert_eq!([severity(2, 15_000), severity(2, -15_000)], [Severity::Critical; 2]);
     assert_eq!([severity(2, 5_000), severity(3, 15_000)], [Severity::Warning; 2]);
@@ -127,7 +127,7 @@ fn two_owners_whose_clocks_disagree_are_critical() {
 fn a_full_disk_names_confirm_clock_only_where_that_frees_space() {
     let remedies = |unconfirmed_seconds| {
         let facts = Facts { disk: Disk::Full { free_bytes: 0 }, unconfirmed_seconds, ..Facts::default() };
-        let list = problems(NOW, Some(&ClusterView::plain(fixture::view(1, 1))), &facts);
+        let list = problems(NOW, Some(&fixture::view(1, 1)), &facts);
         list.into_iter().map(|problem| problem.remedy).collect::<Vec<_>>()
     };
     assert_eq!(remedies(1), [Remedy::MakeRoom]);
@@ -155,8 +155,8 @@ fn the_disk_and_the_certificate_are_problems_before_they_fail() {
 #[test]
 fn a_given_mode_is_a_problem_only_if_the_cluster_has_another() {
     let mut redis = cluster(3);
-    Arc::make_mut(&mut redis.extension).settings.standalone = true;
-    let codes = |view: Option<&ClusterView>, given_mode| {
+    Arc::make_mut(&mut redis.topology).settings.standalone = true;
+    let codes = |view: Option<&View>, given_mode| {
         let list = problems(NOW, view, &Facts { given_mode, ..Facts::default() });
         list.iter().map(|problem| problem.code).collect::<Vec<_>>()
     };
@@ -172,7 +172,7 @@ fn only_a_sharding_that_has_stopped_is_a_problem() {
     use crate::ring::{Sharding, Stage, StopReason};
     let found = |stage| {
         let mut view = cluster(3);
-        Arc::make_mut(&mut view.extension).sharding = Some(Sharding { keyspace: KeyspaceId(4), stage });
+        Arc::make_mut(&mut view.topology).sharding = Some(Sharding { keyspace: KeyspaceId(4), stage });
         with_facts(&view, Facts::default())
     };
     assert_eq!(found(Stage::Rehearsing), []);
@@ -184,7 +184,7 @@ fn only_a_sharding_that_has_stopped_is_a_problem() {
     }
 }
 
-fn with_facts(view: &ClusterView, facts: Facts) -> Vec<(Code, String)> {
+fn with_facts(view: &View, facts: Facts) -> Vec<(Code, String)> {
     let list = problems(NOW, Some(view), &Facts { name: "n0".into(), ..facts });
     list.into_iter().map(|it| (it.code, format!("{}; {}", it.message, it.next_step))).collect()
 }
@@ -192,7 +192,7 @@ fn with_facts(view: &ClusterView, facts: Facts) -> Vec<(Code, String)> {
 #[test]
 fn a_zone_that_is_not_decided_yet_counts_as_crowded() {
     let mut view = cluster(4);
-    Arc::make_mut(&mut view.view.topology).members[1].zone = "east".into();
+    Arc::make_mut(&mut view.topology).members[1].zone = "east".into();
     assert_eq!(codes(&view), []);
     let found = with_facts(&view, Facts { pending_zone: Some("east".into()), ..Facts::default() });
     assert!(
@@ -204,7 +204,7 @@ fn a_zone_that_is_not_decided_yet_counts_as_crowded() {
 #[test]
 fn copies_that_share_a_zone_are_no_problem_where_there_is_no_other() {
     let mut view = cluster(3);
-    Arc::make_mut(&mut view.view.topology).members[1..].iter_mut().for_each(|it| it.zone = "east".into());
+    Arc::make_mut(&mut view.topology).members[1..].iter_mut().for_each(|it| it.zone = "east".into());
     assert_eq!(codes(&view), []);
 }
 
@@ -227,7 +227,7 @@ fn the_loss_of_a_member_is_warned_of_only_if_a_known_disk_could_not_take_its_sha
 
 #[test]
 fn partitions_are_outgrown_by_members_or_by_bytes_unless_all_databases_are_single() {
-    let found = |view: &ClusterView, gib: u64| {
+    let found = |view: &View, gib: u64| {
         let space = DiskSpace { total_bytes: 1 << 50, free_bytes: 1 << 49, floor_bytes: 0 };
         let mut disks = Disks::default();
         disks.members.insert(MemberId(1), DiskUse { space, usual_bytes: gib << 30, ..DiskUse::default() });
@@ -240,7 +240,7 @@ fn partitions_are_outgrown_by_members_or_by_bytes_unless_all_databases_are_singl
         let mut view = cluster(members);
         let [(Code::PartitionsOutgrown, text)] = &found(&view, gib)[..] else { panic!("not that problem") };
         assert!(text.contains(said) && text.contains("restore --into-cluster"), "{text}");
-        Arc::make_mut(&mut view.extension).single = !0;
+        Arc::make_mut(&mut view.topology).single = !0;
         assert_eq!(found(&view, gib), []);
     }
 }
@@ -249,7 +249,7 @@ fn partitions_are_outgrown_by_members_or_by_bytes_unless_all_databases_are_singl
 fn a_node_counts_as_full_if_its_own_share_does_not_fit() {
     let found = |is_another_leaving| {
         let (mut view, mut disks) = (cluster(4), Disks::default());
-        Arc::make_mut(&mut view.view.topology).members[1].leaving = is_another_leaving;
+        Arc::make_mut(&mut view.topology).members[1].leaving = is_another_leaving;
         disks.members.insert(view.me, DiskUse { missing_bytes: Some(3 << 20), ..DiskUse::default() });
         let mut list = with_facts(&view, Facts { disks: Arc::new(disks), ..Facts::default() });
         list.retain(|(code, _)| *code == Code::DiskFull);
@@ -276,7 +276,7 @@ fn a_key_that_cannot_be_sent_is_listed_without_its_name() {
 #[test]
 fn a_damaged_node_says_what_its_refill_waits_for() {
     use crate::ring::RefillWait::{Damaged, Scrubbing, Silent, Upgrade};
-    let expect = |change: &dyn Fn(&mut ClusterView), reason: &str, step: &str| {
+    let expect = |change: &dyn Fn(&mut View), reason: &str, step: &str| {
         let mut view = cluster(3);
         view.refill.is_damaged = true;
         change(&mut view);
@@ -293,19 +293,15 @@ fn a_damaged_node_says_what_its_refill_waits_for() {
     ] {
         expect(&|view| view.refill.wait = Some(wait), reason, step);
     }
-    expect(&|view| view.view.liveness = vec![(other, Liveness::Down)], "when n2 is up", "start it");
+    expect(&|view| view.liveness = vec![(other, Liveness::Down)], "when n2 is up", "start it");
+    expect(&|view| Arc::make_mut(&mut view.topology).members[2].refilling = true, "n2", "does not advance");
     expect(
-        &|view| Arc::make_mut(&mut view.view.topology).members[2].refilling = true,
-        "n2",
-        "does not advance",
-    );
-    expect(
-        &|view| Arc::make_mut(&mut view.extension).merging = vec![PartitionId(0)],
+        &|view| Arc::make_mut(&mut view.topology).merging = vec![PartitionId(0)],
         "merged",
         "does not advance",
     );
     expect(
-        &|view| Arc::make_mut(&mut view.view.topology).members[0].refilling = true,
+        &|view| Arc::make_mut(&mut view.topology).members[0].refilling = true,
         "keeps its data while it catches up",
         "replace the disk of n0",
     );

@@ -153,22 +153,10 @@ fn the_fallbacks_of_a_member_are_spread_over_the_others() {
     for count in [2, 3, 4, 6, 8, 9, 10] {
         owners = claim(&owners, &apart(&ids(0..count)), 3).owners;
     }
-    let topology = Topology {
-        users: Vec::new(),
-        lineage: 0,
-        epoch: crate::base::Epoch(1),
-        next_member: 10,
-        members: ids(0..10)
-            .into_iter()
-            .map(|id| crate::ring::Member::new(id, alloc::format!("{id}"), 0))
-            .collect(),
-        former: vec![],
-        partitions: owners
-            .into_iter()
-            .map(|owners| crate::ring::PartitionState { owners, ..Default::default() })
-            .collect(),
-        keyspaces: vec![],
-    };
+    let members = ids(0..10).into_iter().map(|id| crate::ring::Member::new(id, alloc::format!("{id}"), 0));
+    let partitions =
+        owners.into_iter().map(|owners| crate::ring::PartitionState { owners, ..Default::default() });
+    let topology = Topology::new(0, members.collect(), partitions.collect(), vec![]);
     for lost in ids(0..10) {
         let mut stands_in = [0u32; 10];
         for partition in 0..1024 {

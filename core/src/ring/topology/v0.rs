@@ -7,8 +7,9 @@
 //!  keyspace:   ├ id u8 ┼ n u8 ┼ r u8 ┼ w u8 ┼ resolve u8 ┼ durability u8 ┤       numbers are varints unless sized
 //! ```
 
-use super::{Durability, Keyspace, MARK, Member, Mode, PartitionState, Topology};
+use super::{Keyspace, MARK, Member, Mode, PartitionState, Topology};
 use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, Reader, Writer};
+use crate::ring::Durability;
 use crate::version::Resolve;
 use alloc::{string::String, vec::Vec};
 
@@ -105,16 +106,7 @@ pub(super) fn decode(r: &mut Reader<'_>) -> Result<Topology, DecodeError> {
             mode: Mode::Available,
         });
     }
-    Ok(Topology {
-        lineage,
-        epoch,
-        next_member,
-        members,
-        former: Vec::new(),
-        partitions,
-        keyspaces,
-        users: Vec::new(),
-    })
+    Ok(Topology { lineage, epoch, next_member, members, partitions, keyspaces, ..Topology::default() })
 }
 
 pub(super) fn text(r: &mut Reader<'_>) -> Result<String, DecodeError> {
@@ -143,14 +135,8 @@ mod tests {
             mode: Mode::Available,
         };
         let topology = Topology {
-            users: Vec::new(),
-            lineage: 7,
             epoch: Epoch(200),
-            next_member: 1,
-            members: alloc::vec![member],
-            former: Vec::new(),
-            partitions: alloc::vec![partition; 64],
-            keyspaces: Keyspace::with_strong(alloc::vec![keyspace]),
+            ..Topology::new(7, alloc::vec![member], alloc::vec![partition; 64], alloc::vec![keyspace])
         };
         let parts: [&[u8]; 6] = [
             &[1, 7, 0, 0, 0, 0, 0, 0, 0, 0xc8, 1, 1, 0], // Mark, lineage, epoch, next member.

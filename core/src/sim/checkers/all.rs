@@ -136,7 +136,7 @@ impl Checkers {
             let numbers = |ids: &[MemberId]| ids.iter().map(|id| u32::from(id.0)).collect();
             let is_majority = cluster.options.mode == Mode::Strong;
             // No quorum of a journal counts on learners.
-            let next = if is_majority && node.view()?.extension.is_learning { &[] } else { &state.next[..] };
+            let next = if is_majority && node.view()?.topology.is_learning { &[] } else { &state.next[..] };
             Some(Needed { r, w, is_majority, owners: numbers(&state.owners), next: numbers(next) })
         };
         let mut gone = Vec::new();

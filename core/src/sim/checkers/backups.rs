@@ -73,7 +73,7 @@ impl Backup<'_> {
     }
 
     fn partition_of(&self, keyspace: KeyspaceId, key: &[u8]) -> PartitionId {
-        self.header.extension.partition_of(keyspace, key, self.header.topology.partition_count())
+        self.header.topology.partition_of(keyspace, key)
     }
 
     fn available_violations(

@@ -1,7 +1,7 @@
 //! Checks C9 for an upgrade: the peer protocol is raised only when each member that counts has run the newest
 //! build on its folder. That it is raised then is a part of settling (C4).
 
-use crate::ring::{ClusterView, Member};
+use crate::ring::{Member, View};
 use crate::sim::cluster::Host;
 use alloc::{format, string::String};
 
@@ -13,7 +13,7 @@ pub struct GateChecker {
 
 impl GateChecker {
     /// Judges the first view that has the raised protocol, and returns `None` for all others.
-    pub fn on_view(&mut self, view: &ClusterView, hosts: &[Host]) -> Option<Result<(), String>> {
+    pub fn on_view(&mut self, view: &View, hosts: &[Host]) -> Option<Result<(), String>> {
         self.was_closed |= !view.allows_protocol_7();
         if !view.allows_protocol_7() || core::mem::replace(&mut self.is_open, true) || !self.was_closed {
             return None;

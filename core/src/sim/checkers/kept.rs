@@ -11,7 +11,7 @@ use super::told::Told;
 use crate::base::{BTreeMap, KeyspaceId, PartitionId};
 use crate::control::{Histories, Loss};
 use crate::data::{Audit, read_cell};
-use crate::ring::{ClusterView, Folder, partition_of_key};
+use crate::ring::{Folder, View, partition_of_key};
 use crate::sim::cluster::Cluster;
 use crate::sim::script::NodeIndex;
 use crate::sim::verdict::Checker;
@@ -86,7 +86,7 @@ impl Kept {
     }
 
     /// The operator reads what `accept-loss` prints at a node with that view, and agrees.
-    pub fn read_loss(&mut self, told: &Told, cluster: &Cluster, view: &ClusterView) {
+    pub fn read_loss(&mut self, told: &Told, cluster: &Cluster, view: &View) {
         let member_at = |node: NodeIndex| {
             let (host, own) = (&cluster.hosts[usize::from(node.0)], cluster.node(node)?.view()?);
             let member =
@@ -171,7 +171,7 @@ pub fn place_of(key: usize, partitions: u16) -> (PartitionId, KeyspaceId, Bytes)
     (partition_of_key(&name, partitions), KeyspaceId((key % 2) as u8), name)
 }
 
-fn is_complete_owner(view: &ClusterView, partition: PartitionId) -> bool {
+fn is_complete_owner(view: &View, partition: PartitionId) -> bool {
     view.partition(partition).is_some_and(|state| state.owners.contains(&view.me))
         && view.topology.member(view.me).is_some_and(|member| !member.refilling)
 }

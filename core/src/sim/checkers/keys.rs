@@ -246,7 +246,7 @@ impl KeyCheckers {
             return;
         }
         self.settled_at = Some(cluster.now);
-        let moving = view.extension.moving_count(topology);
+        let moving = view.topology.moving_count();
         if moving > 0 {
             findings.report(
                 Checker::C12,

@@ -49,11 +49,11 @@ impl MoveChecker {
         if self.newest.as_ref().is_some_and(|newest| new.epoch <= newest.epoch) {
             return;
         }
-        self.has_waited |= !view.extension.waiting.is_empty();
+        self.has_waited |= !view.topology.waiting.is_empty();
         // Only a run that kills nodes can upgrade them.
         if cluster.options.faults.kills != Level::Off && !self.is_upgraded {
             self.first_zoned_member = new.next_member;
-            self.is_upgraded = view.extension.allows_protocol_7();
+            self.is_upgraded = view.topology.allows_protocol_7();
         }
         let is_before = |old: &Arc<Topology>| (old.lineage, old.epoch.0 + 1) == (new.lineage, new.epoch.0);
         if let Some(old) = self.newest.replace(new.clone()).filter(is_before) {
@@ -74,10 +74,10 @@ impl MoveChecker {
     /// The line `moved`.
     pub fn demand_moved(&self, cluster: &Cluster, findings: &mut Findings) {
         let Some((_, view)) = cluster.best_view() else { return };
-        if view.extension.settings.placement != Placement::Balanced {
+        if view.topology.settings.placement != Placement::Balanced {
             return;
         }
-        let count = view.extension.moving_count(&view.topology);
+        let count = view.topology.moving_count();
         let outside = cluster.hosts.iter().find(|host| host.node.is_some() && host.view().is_none());
         let verdict = match outside {
             Some(host) => {

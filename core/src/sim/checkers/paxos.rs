@@ -17,7 +17,7 @@
 
 use crate::base::{Epoch, KeyspaceId, MemberId, PartitionId, VecMap, checksum};
 use crate::message::{Ballot, JournalMessage as Message, JournalPacket, StepId, Votes};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use alloc::{format, string::String, vec::Vec};
 
 /// The error says which rule a message breaks.
@@ -90,7 +90,7 @@ impl PaxosChecker {
     /// Judges a message of the node with that view. Returns `None` if no rule is about it.
     pub fn on_sent(
         &mut self,
-        view: &ClusterView,
+        view: &View,
         partition: PartitionId,
         message: &JournalPacket,
     ) -> Option<Verdict> {
@@ -102,7 +102,7 @@ impl PaxosChecker {
         }
         Some(match &message.message {
             Message::Prepare { .. } | Message::Accept { .. }
-                if view.extension.is_merging(partition) && voters().is_some() =>
+                if view.topology.is_merging(partition) && voters().is_some() =>
             {
                 Err("proposes before the partition is merged, so its voters may lack steps".into())
             }
@@ -292,12 +292,12 @@ impl Acceptor {
 
 impl Electorate {
     /// Returns `None` if the view has other owners than those since that epoch.
-    fn of(view: &ClusterView, partition: PartitionId, since: Epoch) -> Option<Electorate> {
+    fn of(view: &View, partition: PartitionId, since: Epoch) -> Option<Electorate> {
         let state = view.partition(partition).filter(|state| state.since == since)?;
         let refilling =
             view.topology.members.iter().filter(|member| member.refilling).map(|member| member.id);
         let sets = [state.owners.clone(), state.next.clone()];
-        Some(Electorate { sets, is_learning: view.extension.is_learning, refilling: refilling.collect() })
+        Some(Electorate { sets, is_learning: view.topology.is_learning, refilling: refilling.collect() })
     }
 
     fn is_sole_owner(&self) -> bool {

@@ -8,7 +8,7 @@
 use super::counts::Check;
 use super::findings::Findings;
 use crate::base::{Micros, VecSet};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use crate::sim::cluster::{Cluster, Host};
 use crate::sim::script::NodeIndex;
 use alloc::format;
@@ -44,10 +44,10 @@ impl RefillChecker {
 }
 
 /// The view of a node whose tables were damaged, if it is being refilled at its own request.
-fn void_view(cluster: &Cluster, at: NodeIndex) -> Option<&ClusterView> {
+fn void_view(cluster: &Cluster, at: NodeIndex) -> Option<&View> {
     let host = &cluster.hosts[usize::from(at.0)];
     host.damage.as_ref()?;
-    host.view().map(|view| &**view).filter(|it| it.extension.has_asked_for_refill(&it.topology, it.me))
+    host.view().map(|view| &**view).filter(|it| it.topology.has_asked_for_refill(it.me))
 }
 
 fn judge(cluster: &Cluster, findings: &mut Findings, at: NodeIndex, deed: Deed) {

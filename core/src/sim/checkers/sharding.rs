@@ -9,7 +9,7 @@ use super::{Check, Findings};
 use crate::base::{BTreeMap, KeyspaceId, PartitionId};
 
 use crate::data::Shard;
-use crate::ring::{ClusterView, Sharding, Stage, StopReason, source_of};
+use crate::ring::{Sharding, Stage, StopReason, View, source_of};
 use crate::sim::cluster::{Cluster, Host};
 use crate::sim::script::{Action, NodeIndex, Script, Strain};
 use crate::sim::verdict::Checker;
@@ -55,7 +55,7 @@ impl ShardingChecker {
 
     pub fn after_turn(&mut self, cluster: &mut Cluster, findings: &mut Findings, at: NodeIndex) {
         let Some(view) = cluster.view_of(at).filter(|_| !cluster.is_loss_allowed) else { return };
-        if let Some(Sharding { stage: Stage::Stopped(StopReason::Mismatch), .. }) = view.extension.sharding {
+        if let Some(Sharding { stage: Stage::Stopped(StopReason::Mismatch), .. }) = view.topology.sharding {
             findings.report(
                 Checker::C2,
                 cluster.now,
@@ -63,10 +63,10 @@ impl ShardingChecker {
             );
         }
         let keyspaces = view.topology.keyspaces.iter().map(|keyspace| keyspace.id);
-        for keyspace in keyspaces.filter(|keyspace| view.extension.spread & (1 << keyspace.0) != 0) {
+        for keyspace in keyspaces.filter(|keyspace| view.topology.spread & (1 << keyspace.0) != 0) {
             let copy = self.copies.entry(keyspace).or_default();
             copy.journals.resize(view.topology.partitions.len(), Latest::default());
-            if view.extension.was_single(keyspace) && !core::mem::replace(&mut copy.is_switched, true) {
+            if view.topology.was_single(keyspace) && !core::mem::replace(&mut copy.is_switched, true) {
                 findings.judge(Check::Switches, cluster.now, copy.compare(&view, keyspace));
             }
             if let Err(text) = copy.follow(&mut cluster.hosts[usize::from(at.0)], &view, keyspace) {
@@ -78,7 +78,7 @@ impl ShardingChecker {
 
 impl KeyspaceCopy {
     /// Notes the steps that a node is the first to have applied.
-    fn follow(&mut self, host: &mut Host, view: &ClusterView, keyspace: KeyspaceId) -> Result<(), String> {
+    fn follow(&mut self, host: &mut Host, view: &View, keyspace: KeyspaceId) -> Result<(), String> {
         let shards = host.node.iter_mut().flat_map(|node| node.shards_mut());
         for (shard, disk) in shards.zip(&host.disks) {
             let mut advanced = Vec::new();
@@ -91,7 +91,7 @@ impl KeyspaceCopy {
             for (id @ (partition, _), index, totals) in advanced {
                 let is_source = partition == source_of(keyspace);
                 let is_read = if is_source {
-                    self.is_switched || view.extension.is_paused(keyspace)
+                    self.is_switched || view.topology.is_paused(keyspace)
                 } else {
                     !self.is_switched
                 };
@@ -108,7 +108,7 @@ impl KeyspaceCopy {
                 {
                     return Err("the source has changed after the switch".into());
                 }
-                let bytes_max = view.extension.settings.limits_of(keyspace).bytes_max;
+                let bytes_max = view.topology.settings.limits_of(keyspace).bytes_max;
                 let may_evict =
                     self.is_switched || (is_source && 100 * totals.bytes >= EVICTING_PERCENT_MIN * bytes_max);
                 if totals.evicted > before.evicted_count && before.index > 0 && !may_evict {
@@ -123,7 +123,7 @@ impl KeyspaceCopy {
     }
 
     /// Returns `None` while a target has a step that no owner has applied yet, because a step is answered before that.
-    fn compare(&self, view: &ClusterView, keyspace: KeyspaceId) -> Option<Result<(), String>> {
+    fn compare(&self, view: &View, keyspace: KeyspaceId) -> Option<Result<(), String>> {
         let source = source_of(keyspace);
         let targets =
             || (0..).map(PartitionId).zip(&self.journals).filter(|(partition, _)| *partition != source);

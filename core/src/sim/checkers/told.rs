@@ -7,7 +7,7 @@ use super::counts::Check;
 use super::findings::Findings;
 use crate::base::{BTreeMap, Micros};
 use crate::message::{ControlMessage, PeerMessage, Word};
-use crate::ring::{ClusterView, Folder};
+use crate::ring::{Folder, View};
 use crate::sim::cluster::Cluster;
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex};
@@ -34,7 +34,7 @@ pub(crate) struct Known {
     /// When it was copied, if it is a copy.
     pub copied_at: Option<Micros>,
     /// The last view of its node.
-    pub view: Option<Arc<ClusterView>>,
+    pub view: Option<Arc<View>>,
     /// The marks that it has heard: of which store, when they were first sent, and when they came.
     heard: Vec<(u64, Micros, Micros)>,
     /// The nodes that know better and have spoken to it, each with its life and since when.
@@ -150,8 +150,8 @@ impl Told {
             // It may call other nodes now.
             self.hosts.iter_mut().for_each(|other| other.told_by.retain(|it| it.0 != at));
         }
-        let last = before.as_ref().and_then(|before| before.extension.ancestors.last());
-        if last.is_some_and(|last| !view.extension.ancestors.contains(last)) {
+        let last = before.as_ref().and_then(|before| before.topology.ancestors.last());
+        if last.is_some_and(|last| !view.topology.ancestors.contains(last)) {
             findings.report(
                 Checker::Kept,
                 cluster.now,
@@ -168,7 +168,7 @@ impl Told {
     }
 }
 
-fn is_stopped(view: &ClusterView) -> bool {
+fn is_stopped(view: &View) -> bool {
     !matches!(view.folder, Folder::Current | Folder::Unchecked)
 }
 
@@ -181,10 +181,10 @@ pub fn may_cause_alarm(action: &Action) -> bool {
 pub(crate) fn judge_false_alarm(cluster: &Cluster, findings: &mut Findings, at: NodeIndex) {
     let Some(view) = cluster.node(at).and_then(|node| node.view()) else { return };
     findings.count(Check::FalseAlarms, 1);
-    if is_stopped(view) || !view.conflicts.is_empty() || !view.extension.forked.is_empty() {
+    if is_stopped(view) || !view.conflicts.is_empty() || !view.topology.forked.is_empty() {
         let text = format!(
             "a false alarm at {at}: {:?}, {:?}, forks in {:?}",
-            view.folder, view.conflicts, view.extension.forked
+            view.folder, view.conflicts, view.topology.forked
         );
         findings.report(Checker::Told, cluster.now, text);
     }

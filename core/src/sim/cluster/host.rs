@@ -12,7 +12,7 @@ use crate::data::{self, CatchUpLimits, Shard, Work, WorkDone};
 use crate::lsm::{self, BlockCache};
 use crate::message::Protocols;
 use crate::node::{Input, Node};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use crate::sim::options::Options;
 use crate::sim::options::{FaultLevels, Level};
 use crate::sim::script::{DiskMood, NodeIndex};
@@ -182,7 +182,7 @@ impl Host {
         }
     }
 
-    pub fn view(&self) -> Option<&Arc<ClusterView>> {
+    pub fn view(&self) -> Option<&Arc<View>> {
         self.node.as_ref()?.view()
     }
 

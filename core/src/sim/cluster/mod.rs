@@ -28,7 +28,7 @@ use crate::data::Audit;
 use crate::lsm;
 use crate::message::PeerMessage;
 use crate::node::{Disk, Facts, Input, Node, Problem, problems};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use crate::sim::options::Options;
 use crate::sim::script::{Action, DiskMood, Line, NodeIndex, Script, Strain};
 use crate::storage::MemoryDisk;
@@ -43,7 +43,7 @@ const FULL_AFTER: Micros = Micros::from_millis(2_000);
 const FRAME_BYTES: u64 = 20;
 
 /// What the disks of each running member hold, with that member's view.
-pub type Audits = [(NodeIndex, Arc<ClusterView>, Audit)];
+pub type Audits = [(NodeIndex, Arc<View>, Audit)];
 
 /// The state of a run that the checkers and the workloads may look at.
 #[derive(Debug)]
@@ -128,16 +128,16 @@ impl Cluster {
         self.hosts.get(usize::from(index.0))?.node.as_ref()
     }
 
-    pub fn view_of(&self, node: NodeIndex) -> Option<Arc<ClusterView>> {
+    pub fn view_of(&self, node: NodeIndex) -> Option<Arc<View>> {
         self.node(node)?.view().cloned()
     }
 
     /// Of those who run, who knows the newest topology.
-    pub fn best_view(&self) -> Option<(&Node, &Arc<ClusterView>)> {
+    pub fn best_view(&self) -> Option<(&Node, &Arc<View>)> {
         let nodes = self.hosts.iter().filter_map(|host| host.node.as_ref());
         let views = nodes.filter_map(|node| Some((node, node.view()?)));
         // The first of the newest.
-        views.fold(None, |best: Option<(&Node, &Arc<ClusterView>)>, (node, view)| match best {
+        views.fold(None, |best: Option<(&Node, &Arc<View>)>, (node, view)| match best {
             Some((_, known)) if known.topology.epoch >= view.topology.epoch => best,
             _ => Some((node, view)),
         })
@@ -198,8 +198,8 @@ impl Cluster {
     }
 
     /// Whether a cluster was founded by a later `--bootstrap`.
-    pub fn is_second(&self, view: &ClusterView) -> bool {
-        *view.extension.former_lineages.last().unwrap_or(&view.topology.lineage) != self.birth().lineage
+    pub fn is_second(&self, view: &View) -> bool {
+        *view.topology.former_lineages.last().unwrap_or(&view.topology.lineage) != self.birth().lineage
     }
 
     /// How far apart the clocks of this run ever were.

@@ -10,7 +10,7 @@ use super::context::{Context, Pending};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random, Reader, Writer};
 use crate::command::{Lanes, Moment, Scope, Start, Work};
 use crate::data::{Audit, Op, Reply, call_from_script, read_cell, version_of};
-use crate::ring::{ClusterView, SameSlot};
+use crate::ring::{SameSlot, View};
 use crate::sim::checkers::{ACCOUNT_COUNT, Check, Ledger, Transfer};
 use crate::sim::cluster::{Audits, Timer};
 use crate::sim::verdict::Checker;
@@ -273,7 +273,7 @@ impl Banks {
     }
 
     /// What an owner's disk holds at the end is one more read.
-    fn judge_banks(&mut self, cx: &mut Context<'_>, audit: &Audit, view: &ClusterView) {
+    fn judge_banks(&mut self, cx: &mut Context<'_>, audit: &Audit, view: &View) {
         for (bank, ledger) in self.ledgers.iter_mut().enumerate() {
             let partition = view.partition_of(KeyspaceId(0), &key(bank, None));
             if !view.owns(partition) {

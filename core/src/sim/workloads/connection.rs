@@ -16,7 +16,7 @@ use crate::command::{
     Moment, Origin, Polls, Publication, RunningTask, Session, Task, Ticket,
 };
 use crate::data::{Op, Reply, Request, Since};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use crate::sim::cluster::Cluster;
 use crate::sim::script::NodeIndex;
 use crate::value::Difference;
@@ -24,7 +24,7 @@ use alloc::{sync::Arc, vec::Vec};
 
 /// What a connection uses of its node during one call.
 pub struct Node<'a> {
-    view: Option<Arc<ClusterView>>,
+    view: Option<Arc<View>>,
     now: Now,
     request_time: Micros,
     polls: &'a Polls,
@@ -210,7 +210,7 @@ impl SimDriver<'_, '_> {
 impl Driver for SimDriver<'_, '_> {
     type Label = ();
 
-    fn session_and_view(&mut self) -> (&mut Session, Option<&ClusterView>) {
+    fn session_and_view(&mut self) -> (&mut Session, Option<&View>) {
         (&mut self.client.session, self.node.view.as_deref())
     }
 

@@ -10,7 +10,7 @@ use crate::base::{KeyspaceId, Micros, PartitionId, Random, ShardIndex, VecSet};
 use crate::data::{Feed, Op, Reply};
 use crate::node::Input;
 use crate::quorum::Electorate;
-use crate::ring::{ClusterView, Mode};
+use crate::ring::{Mode, View};
 use crate::sim::checkers::{Check, Notified, Writes};
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
@@ -80,7 +80,7 @@ fn transaction(write: usize) -> Op {
 }
 
 /// Whether some partition has no majority even if all members answer.
-fn lacks_owners(view: &ClusterView) -> bool {
+fn lacks_owners(view: &View) -> bool {
     let partitions = (0..view.topology.partitions.len() as u16).map(PartitionId);
     partitions.filter_map(|it| Electorate::of_journals(view, it)).any(|it| !it.is_decided(|_| true))
 }
@@ -117,7 +117,7 @@ impl Workload for Listeners {
         if may_lack_owners && cx.cluster.best_view().is_some_and(|(_, view)| lacks_owners(view)) {
             self.lacked_owners_at = now;
         }
-        if cx.cluster.best_view().is_some_and(|(_, view)| view.extension.was_single(KeyspaceId(0))) {
+        if cx.cluster.best_view().is_some_and(|(_, view)| view.topology.was_single(KeyspaceId(0))) {
             self.switched_at.get_or_insert(now);
         }
         let is_due = healed_at.is_some_and(|at| at.max(self.lacked_owners_at) + LIVE_AFTER <= now)

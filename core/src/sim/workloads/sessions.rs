@@ -7,7 +7,7 @@ use super::Workload;
 use super::context::{Context, Pending};
 use crate::base::{KeyspaceId, Micros, Random};
 use crate::data::{ExpireWhen, Expiry, Op, Reply, read_cell};
-use crate::ring::{ClusterView, Mode};
+use crate::ring::{Mode, View};
 use crate::sim::checkers::{Check, has_lost_unsynced};
 use crate::sim::cluster::{Audits, Event, Timer};
 use crate::sim::script::NodeIndex;
@@ -63,7 +63,7 @@ impl Sessions {
     }
 
     /// Deletes some key, if that is known to be there.
-    fn end(&mut self, view: &ClusterView, mode: Mode) -> Option<(usize, Promise, Op)> {
+    fn end(&mut self, view: &View, mode: Mode) -> Option<(usize, Promise, Op)> {
         let number = self.random.below(self.promises.len() as u64 + 1) as usize;
         *self.promises.get_mut(number).filter(|promise| **promise == Promise::Kept)? = Promise::None;
         let key = key_of(number);

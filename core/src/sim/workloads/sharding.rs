@@ -5,7 +5,7 @@ use super::{Context, Workload};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
 use crate::data::Reply;
 use crate::node::Input;
-use crate::ring::{ClusterView, ShardingRequest, Transition};
+use crate::ring::{ShardingRequest, Transition, View};
 use crate::sim::cluster::{Audits, Timer};
 use crate::sim::options::Options;
 use crate::sim::script::{Action, NodeIndex, Script, Strain};
@@ -45,13 +45,13 @@ impl Operator {
     }
 
     /// The requests that are neither fulfilled nor refused for good.
-    fn open(&self, view: &ClusterView) -> impl Iterator<Item = ShardingRequest> {
+    fn open(&self, view: &View) -> impl Iterator<Item = ShardingRequest> {
         let all = self.wanted.iter().map(|(&keyspace, &transition)| ShardingRequest { keyspace, transition });
         all.filter(|request| {
             let is_under_way = request.transition == Transition::Begin
-                && view.extension.stage_of(request.keyspace).is_some_and(|stage| stage.attempt().is_some());
-            let is_barred = !view.extension.is_single(request.keyspace) || !view.extension.at_risk.is_empty();
-            is_under_way || !(is_barred || request.is_done(&view.extension))
+                && view.topology.stage_of(request.keyspace).is_some_and(|stage| stage.attempt().is_some());
+            let is_barred = !view.topology.is_single(request.keyspace) || !view.topology.at_risk.is_empty();
+            is_under_way || !(is_barred || request.is_done(&view.topology))
         })
     }
 }
@@ -81,7 +81,7 @@ impl Workload for Operator {
     fn finish(&mut self, cx: &mut Context<'_>) -> Option<String> {
         let (_, view) = cx.cluster.best_view()?;
         if let Some(ShardingRequest { keyspace, .. }) = self.open(view).next() {
-            let stage = view.extension.stage_of(keyspace);
+            let stage = view.topology.stage_of(keyspace);
             return Some(format!("keyspace {} is not as the operator wants it, but {stage:?}", keyspace.0));
         }
         let shards = cx.cluster.hosts.iter().flat_map(|host| &host.node).flat_map(|node| node.shards());
@@ -89,15 +89,15 @@ impl Workload for Operator {
             .flat_map(|shard| shard.journal_positions())
             .filter(|it| it.applied.is_none_or(|(_, totals)| totals.keys > 0));
         let (partition, keyspace) = filled.map(|it| it.id).find(|(partition, keyspace)| {
-            view.extension.is_hidden(*keyspace, *partition) && view.extension.at_risk.is_empty()
+            view.topology.is_hidden(*keyspace, *partition) && view.topology.at_risk.is_empty()
         })?;
         Some(format!("the hidden journal of keyspace {} in {partition} still has keys", keyspace.0))
     }
 
     fn check(&mut self, cx: &mut Context<'_>, audits: &Audits) {
-        for (node, view, audit) in audits.iter().filter(|(_, view, _)| view.extension.at_risk.is_empty()) {
+        for (node, view, audit) in audits.iter().filter(|(_, view, _)| view.topology.at_risk.is_empty()) {
             for (partition, keyspace) in audit.journals.keys() {
-                if view.extension.is_hidden(*keyspace, *partition) {
+                if view.topology.is_hidden(*keyspace, *partition) {
                     cx.report(
                         Checker::C4,
                         format!("{node} still has records of a hidden journal in {partition}"),

@@ -5,7 +5,7 @@ use super::World;
 use crate::base::{Micros, PartitionId};
 use crate::data::Audit;
 use crate::node::{Code, Problem};
-use crate::ring::{ClusterView, Liveness, Mode};
+use crate::ring::{Liveness, Mode, View};
 use crate::sim::checkers::{Check, promises_writes};
 use crate::sim::cluster::Leaving;
 use crate::sim::script::{Action, Line, NodeIndex};
@@ -123,7 +123,7 @@ impl World {
 
     /// What is not yet at rest, as the nodes see it; `None` if everything is.
     pub(crate) fn unsettled(&self) -> Option<String> {
-        let mut views: Vec<(NodeIndex, &Arc<ClusterView>)> = Vec::new();
+        let mut views: Vec<(NodeIndex, &Arc<View>)> = Vec::new();
         for host in &self.cluster.hosts {
             let index = host.index;
             if matches!(host.leaving, Some(Leaving::Wished(_))) {
@@ -162,7 +162,7 @@ impl World {
                 return Some(format!("partition {number} still moves: {state:?}"));
             }
         }
-        if let Some(waiting) = first.extension.waiting.first() {
+        if let Some(waiting) = first.topology.waiting.first() {
             return Some(format!("a move still waits for room: {waiting:?}"));
         }
         let problems: Vec<Problem> =
@@ -200,8 +200,8 @@ impl World {
         {
             return Some(format!("there is still a problem: {}", problem.message));
         }
-        if !first.extension.merging.is_empty() {
-            return Some(format!("{} partitions are still being merged", first.extension.merging.len()));
+        if !first.topology.merging.is_empty() {
+            return Some(format!("{} partitions are still being merged", first.topology.merging.len()));
         }
         for host in &self.cluster.hosts {
             for shard in host.node.iter().flat_map(|node| node.shards()) {
@@ -234,7 +234,7 @@ impl World {
     }
 
     /// Owners whose trees differ, and those who hold what is not theirs.
-    fn disagreement(&self, views: &[(NodeIndex, &Arc<ClusterView>)]) -> Option<String> {
+    fn disagreement(&self, views: &[(NodeIndex, &Arc<View>)]) -> Option<String> {
         let (_, view) = views.first()?;
         let mut roots: Vec<Option<(NodeIndex, u128)>> = alloc::vec![None; view.topology.partitions.len()];
         for (index, own) in views {
@@ -264,7 +264,7 @@ impl World {
 
     /// What lies on the disks, whatever the nodes believe.
     fn judge_disks(&mut self) {
-        let mut audits: Vec<(NodeIndex, Arc<ClusterView>, Audit)> = Vec::new();
+        let mut audits: Vec<(NodeIndex, Arc<View>, Audit)> = Vec::new();
         for index in 0..self.cluster.hosts.len() {
             let node = NodeIndex(index as u8);
             let Some(view) = self.cluster.node(node).and_then(|node| node.view()).cloned() else { continue };

@@ -36,7 +36,7 @@ use crate::control::{Destination, Greeted, Notice};
 use crate::data::Work;
 use crate::message::PeerMessage;
 use crate::node::{Input, Node, Output, Remedy};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use crate::sim::checkers::{Checkers, Counts, Findings, History};
 use crate::sim::cluster::{Arrival, Cluster, DiskCall, Event, WorkloadId, failure};
 use crate::sim::options::Options;
@@ -293,7 +293,7 @@ impl World {
             Arrival::Message { from, hello, id, sent, message } => {
                 // A message implies a connection. Its hello matters only until the protocol is raised.
                 let host = &self.cluster.hosts[usize::from(at.0)];
-                let awaits_hello = |view: &Arc<ClusterView>| {
+                let awaits_hello = |view: &Arc<View>| {
                     !view.allows_protocol_7()
                         && view.topology.members.iter().any(|it| it.store == hello.store)
                 };

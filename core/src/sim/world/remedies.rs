@@ -6,7 +6,7 @@ use super::World;
 use crate::base::{KeyspaceId, Micros};
 use crate::control::{Departure, Leave};
 use crate::node::{Input, Remedy};
-use crate::ring::{ClusterView, Member, ShardingRequest, Transition};
+use crate::ring::{Member, ShardingRequest, Transition, View};
 use crate::sim::cluster::{Event, Host, Way};
 use crate::sim::script::NodeIndex;
 use alloc::sync::Arc;
@@ -184,9 +184,8 @@ impl World {
     /// Returns the node of that name, or the one whose topology continues its own the furthest.
     fn latest_beside(&self, name: &str) -> Option<NodeIndex> {
         let named = self.cluster.hosts.iter().find(|host| host.name == name)?;
-        let last = named.view()?.extension.ancestors.last();
-        let continues =
-            |view: &&Arc<ClusterView>| last.is_some_and(|it| view.extension.ancestors.contains(it));
+        let last = named.view()?.topology.ancestors.last();
+        let continues = |view: &&Arc<View>| last.is_some_and(|it| view.topology.ancestors.contains(it));
         let epoch = |host: &&Host| host.view().filter(continues).map(|view| view.topology.epoch);
         self.cluster.hosts.iter().chain([named]).max_by_key(epoch).map(|host| host.index)
     }
@@ -200,7 +199,7 @@ impl World {
     }
 
     /// Returns whether any was stopped.
-    fn start_members(&mut self, view: &ClusterView) -> bool {
+    fn start_members(&mut self, view: &View) -> bool {
         let is_stopped = |host: &&Host| {
             host.node.is_none()
                 && host.leaving.is_none()

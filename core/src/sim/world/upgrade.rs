@@ -1,5 +1,5 @@
 //! Writes the disks that a stopped cluster of format 1 has left, for a run that begins with an upgrade: a topology without an
-//! extension, and strong keys in registers. A minority of the owners of each key has missed its last change.
+//! topology, and strong keys in registers. A minority of the owners of each key has missed its last change.
 
 use super::World;
 use crate::base::{Kept, MemberId, Micros, PartitionId, Random, ShardIndex};
@@ -61,7 +61,7 @@ impl World {
             JoinRequest { name: host.name.clone(), store: host.store, listen, admin, peer, put_back: None }
                 .member(MemberId(u16::from(host.index.0)))
         });
-        let mut topology = self.cluster.birth().topology(members.collect());
+        let mut topology = self.cluster.birth().topology(members.collect(), 0);
         let first = vec![vec![MemberId(0)]; topology.partitions.len()];
         let claimed = claim(&first, &topology.claimants(), usize::from(self.cluster.options.n));
         topology.partitions.iter_mut().zip(claimed.owners).for_each(|(state, owners)| state.owners = owners);

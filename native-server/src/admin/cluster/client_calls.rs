@@ -20,7 +20,7 @@ use axum::{Extension, Json};
 use bytes::Bytes;
 use kvorum_core::base::Epoch;
 use kvorum_core::control::{Input, MemberSnapshot, Setting, UsersRequest};
-use kvorum_core::ring::{ClusterView, Liveness, View};
+use kvorum_core::ring::{Liveness, View};
 use kvorum_core::value::EventClasses;
 use std::sync::Arc;
 use std::time::Duration;
@@ -97,7 +97,7 @@ async fn await_feed(admin: &Admin) {
 
 /// Has the cluster decide the classes of keyspace events.
 async fn set_events(admin: &Admin, classes: EventClasses) -> Result<(), CommandError> {
-    let is_set = |view: &ClusterView| view.extension.settings.keyspace_events == classes.0;
+    let is_set = |view: &View| view.topology.settings.keyspace_events == classes.0;
     let first = admin.shared.view().ok_or_else(no_member)?;
     if !is_set(&first) {
         check_voters(&first)?;
@@ -179,7 +179,7 @@ async fn change_users(admin: &Admin, actor: &Actor, change: &Change) -> Result<u
 }
 
 /// Refuses if too few voters are up.
-fn check_voters(view: &ClusterView) -> Result<(), CommandError> {
+fn check_voters(view: &View) -> Result<(), CommandError> {
     if let Some(obstacle) = UsersRequest::obstacle(view) {
         return Err(not_done("CLUSTERDOWN", obstacle.why));
     }
@@ -203,7 +203,7 @@ async fn prepare(
 }
 
 /// Repeats the request until the users have changed, by it or by another one.
-async fn decide(admin: &Admin, request: UsersRequest) -> Arc<ClusterView> {
+async fn decide(admin: &Admin, request: UsersRequest) -> Arc<View> {
     loop {
         if let Some(view) = admin.shared.view().filter(|view| !request.is_open(&view.topology)) {
             return view;

@@ -11,7 +11,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::{Epoch, KeyspaceId};
 use kvorum_core::control::{Input, KeyspaceRequest};
-use kvorum_core::ring::{CacheLimits, ClusterView, Durability, EvictionPolicy, Keyspace, Mode};
+use kvorum_core::ring::{CacheLimits, Durability, EvictionPolicy, Keyspace, Mode, View};
 use kvorum_core::version::Resolve;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -45,7 +45,7 @@ pub struct KeyspaceQuery {
 
 impl KeyspaceQuery {
     /// The request, and whether there is a keyspace of that number.
-    fn request(&self, view: &ClusterView) -> (KeyspaceRequest, bool) {
+    fn request(&self, view: &View) -> (KeyspaceRequest, bool) {
         let id = KeyspaceId(self.number);
         let n = view.topology.keyspaces.first().map_or(1, |first| first.n);
         let known = view.topology.keyspace(id);
@@ -55,7 +55,7 @@ impl KeyspaceQuery {
         keyspace.resolve = self.resolve.unwrap_or(keyspace.resolve);
         keyspace.durability = self.durability.unwrap_or(keyspace.durability);
         (keyspace.r, keyspace.w) = (self.r.unwrap_or(keyspace.r), self.w.unwrap_or(keyspace.w));
-        let before = if self.new { CacheLimits::default() } else { view.extension.settings.limits_of(id) };
+        let before = if self.new { CacheLimits::default() } else { view.topology.settings.limits_of(id) };
         let limits = CacheLimits {
             bytes_max: self.bytes_max.unwrap_or(before.bytes_max),
             ttl_max_ms: self.ttl_max_ms.unwrap_or(before.ttl_max_ms),
@@ -105,7 +105,7 @@ pub async fn begin(State(admin): State<Admin>, Checked(query): Checked<KeyspaceQ
 }
 
 async fn holds(admin: &Admin, request: &KeyspaceRequest, patience: Duration) -> Result<bool, String> {
-    confirm(admin, patience, |view| request.is_done(&view.topology, &view.extension)).await
+    confirm(admin, patience, |view| request.is_done(&view.topology)).await
 }
 
 fn judge(admin: &Admin, query: KeyspaceQuery) -> Result<(Epoch, KeyspaceRequest, Planned), Response> {
@@ -116,9 +116,7 @@ fn judge(admin: &Admin, query: KeyspaceQuery) -> Result<(Epoch, KeyspaceRequest,
         let why = "--max-bytes must be 0 or at least 64K, and --ttl-max at most 100 years";
         return Err(bad(why));
     }
-    if is_there
-        && (query.new || query.single)
-        && query.single != view.extension.is_single(request.keyspace.id)
+    if is_there && (query.new || query.single) && query.single != view.topology.is_single(request.keyspace.id)
     {
         return Err(conflict(
             "that keyspace already exists with other settings: `kvorum keyspace list` shows them",
@@ -129,7 +127,7 @@ fn judge(admin: &Admin, query: KeyspaceQuery) -> Result<(Epoch, KeyspaceRequest,
         false if !is_there && !query.new => problem(StatusCode::NOT_FOUND, "ERR", obstacle.why),
         false => problem(StatusCode::CONFLICT, "ERR", obstacle.why),
     })?;
-    let is_under_way = request.is_done(&view.topology, &view.extension);
+    let is_under_way = request.is_done(&view.topology);
     let relies_on_more = request.relies_on_more(&view.topology);
     let planned = Planned {
         is_under_way,

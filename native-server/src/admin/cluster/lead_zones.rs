@@ -35,7 +35,7 @@ pub async fn lead_zones(
     let leads = |id: &_| topology.member(*id).is_some_and(|member| zones.contains(&member.zone));
     let partitions = topology.partitions.iter().filter(|state| state.owners.iter().any(leads)).count();
     let setting = Setting::lead_zones(zones);
-    let is_under_way = setting.is_done(&view.extension);
+    let is_under_way = setting.is_done(&view.topology);
     if !is_under_way {
         if let Some(obstacle) = setting.obstacle(&view) {
             return problem(StatusCode::CONFLICT, "ERR", obstacle.why);

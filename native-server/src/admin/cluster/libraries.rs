@@ -21,9 +21,7 @@ use kvorum_core::base::{KeyspaceId, MemberId};
 use kvorum_core::command::{err, library_fence};
 use kvorum_core::control::{Input, MemberSnapshot, Setting, UsersRequest};
 use kvorum_core::data::{Op, Reply};
-use kvorum_core::ring::{
-    ClusterView, LIBRARY_BYTES_MAX, Libraries, Library, LibraryChange, LibraryError, Liveness,
-};
+use kvorum_core::ring::{LIBRARY_BYTES_MAX, Libraries, Library, LibraryChange, LibraryError, Liveness, View};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -53,7 +51,7 @@ fn refused(error: &LibraryError) -> CommandError {
     err(error.to_string())
 }
 
-fn view_of(admin: &Admin) -> Result<Arc<ClusterView>, CommandError> {
+fn view_of(admin: &Admin) -> Result<Arc<View>, CommandError> {
     admin.shared.view().ok_or_else(no_member)
 }
 
@@ -173,7 +171,7 @@ async fn decide(
     let (until, mut turn) = (Instant::now() + TURN_TIME_MAX, None);
     while Instant::now() < until {
         let view = view_of(admin)?;
-        let next = match view.extension.libraries.after(change, id) {
+        let next = match view.topology.libraries.after(change, id) {
             Ok(Some(next)) => Arc::new(next),
             unchanged => return Ok(unchanged.map(drop)),
         };
@@ -199,7 +197,7 @@ async fn decide(
 }
 
 /// Refuses a change that could not be decided, or not be acknowledged.
-fn check_members(view: &ClusterView) -> Result<(), CommandError> {
+fn check_members(view: &View) -> Result<(), CommandError> {
     match UsersRequest::obstacle(view) {
         Some(obstacle) => Err(not_done("CLUSTERDOWN", obstacle.why)),
         None if library_fence::can_hold(view) => Ok(()),
@@ -214,8 +212,8 @@ fn check_members(view: &ClusterView) -> Result<(), CommandError> {
 async fn propose(admin: &Admin, next: &Arc<Libraries>) -> Option<bool> {
     loop {
         let view = admin.shared.view()?;
-        if !next.follows(&view.extension.libraries) {
-            return view.extension.libraries.includes(next);
+        if !next.follows(&view.topology.libraries) {
+            return view.topology.libraries.includes(next);
         }
         admin.shared.tell_control(Input::Set(view.topology.epoch, Setting::Libraries(next.clone())));
         sleep(LOOK_EVERY).await;
@@ -235,7 +233,7 @@ fn described(change: &LibraryChange) -> String {
 
 /// Waits until no call can run libraries that are older than those of this node.
 async fn enforce(admin: &Admin) -> Result<(), CommandError> {
-    let (wanted, began) = (view_of(admin)?.extension.libraries_epoch, Instant::now());
+    let (wanted, began) = (view_of(admin)?.topology.libraries_epoch, Instant::now());
     let failure = || in_doubt("the libraries are decided, but some nodes may still run the old code");
     let mut enforced =
         timeout(TURN_TIME_MAX, admin.libraries.enforced.lock()).await.map_err(|_| failure())?;
@@ -243,7 +241,7 @@ async fn enforce(admin: &Admin) -> Result<(), CommandError> {
         return Ok(());
     }
     // This serves the clients behind it too.
-    let epoch = view_of(admin)?.extension.libraries_epoch;
+    let epoch = view_of(admin)?.topology.libraries_epoch;
     let lagging: Vec<MemberId> = loop {
         let mut members = admin.control_snapshot().await.ok_or_else(failure)?.members;
         members.retain(|member| member.epoch < epoch);

@@ -43,7 +43,7 @@ pub async fn check(
         }
     }
     let disks = DiskForecast::of_sharding(&view.topology, &admin.shared.disks(), keyspace);
-    let bytes_max = view.extension.settings.limits_of(keyspace).bytes_max;
+    let bytes_max = view.topology.settings.limits_of(keyspace).bytes_max;
     Json(Check { counts: sum(answers), silent, disks, bytes_max }).into_response()
 }
 

@@ -12,7 +12,7 @@ use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::control::Input;
-use kvorum_core::ring::{ClusterView, ShardingRequest, Transition, fence};
+use kvorum_core::ring::{ShardingRequest, Transition, View, fence};
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -48,17 +48,17 @@ pub async fn sharding(
     };
     let (request, epoch) = (ShardingRequest { keyspace, transition }, view.topology.epoch);
     let obstacle = request.obstacle(&view);
-    let is_open = obstacle.is_none() && !request.is_done(&view.extension);
+    let is_open = obstacle.is_none() && !request.is_done(&view.topology);
     if is_post && is_open && query.epoch.is_none_or(|seen| seen == epoch.0) {
         admin.shared.tell_control(Input::Sharding(epoch, request));
     }
     let patience = if is_post { WAIT_MAX } else { Duration::ZERO };
-    let holds = |later: &ClusterView| {
-        request.is_done(&later.extension)
-            && later.extension.is_single(keyspace) == view.extension.is_single(keyspace)
+    let holds = |later: &View| {
+        request.is_done(&later.topology)
+            && later.topology.is_single(keyspace) == view.topology.is_single(keyspace)
     };
-    let is_done = request.is_done(&view.extension) && confirm(&admin, patience, holds).await == Ok(true);
-    let stage = if view.extension.is_single(keyspace) { Stage::Single } else { Stage::Sharded };
+    let is_done = request.is_done(&view.topology) && confirm(&admin, patience, holds).await == Ok(true);
+    let stage = if view.topology.is_single(keyspace) { Stage::Single } else { Stage::Sharded };
     let at_rest = Sharding { keyspace: keyspace.0, stage, copier: None, progress: None, stop: None };
     Json(ShardingState {
         sharding: Sharding::under_way(&view).filter(|it| it.keyspace == keyspace.0).unwrap_or(at_rest),
@@ -71,9 +71,9 @@ pub async fn sharding(
 }
 
 /// The keyspace of that number, if it is or was single.
-pub(super) fn keyspace_of(view: &ClusterView, number: &str) -> Result<KeyspaceId, Response> {
+pub(super) fn keyspace_of(view: &View, number: &str) -> Result<KeyspaceId, Response> {
     match number.parse().ok().map(KeyspaceId).filter(|id| view.topology.keyspace(*id).is_some()) {
-        Some(id) if view.extension.is_single(id) || view.extension.was_single(id) => Ok(id),
+        Some(id) if view.topology.is_single(id) || view.topology.was_single(id) => Ok(id),
         Some(_) => {
             let why =
                 format!("keyspace {number} is not single: its keys have always been spread over the ring");

@@ -2,7 +2,7 @@
 
 use crate::admin::state::Admin;
 use kvorum_core::control::Spread;
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -15,7 +15,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 pub async fn confirm(
     admin: &Admin,
     patience: Duration,
-    is_set: impl Fn(&ClusterView) -> bool,
+    is_set: impl Fn(&View) -> bool,
 ) -> Result<bool, String> {
     let until = Instant::now() + patience;
     while let Some(view) = admin.shared.view().filter(|view| is_set(view)) {

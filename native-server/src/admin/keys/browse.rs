@@ -21,7 +21,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use kvorum_core::base::{KeyspaceId, from_hex, glob_matches, to_hex};
 use kvorum_core::data::{Op, PageEntry, ReadReply, Refusal, Reply};
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 use kvorum_core::value::{Call, Item, Kind, Transaction, groups_cursor};
 use serde_json::{Value, json};
 
@@ -123,12 +123,12 @@ pub async fn keys(
 }
 
 /// The share of a keyspace that lies before the cursor of an answer.
-fn progress(view: &ClusterView, keyspace: KeyspaceId, cursor: u64) -> f64 {
+fn progress(view: &View, keyspace: KeyspaceId, cursor: u64) -> f64 {
     let count = view.topology.partition_count();
     let Some((partition, hash)) = place_of(cursor, count).filter(|_| cursor != 0) else { return 1.0 };
     let passed = f64::from(partition.0) + f64::from(hash) / f64::from(u32::MAX);
     // The cursors of a single keyspace name partition 0.
-    if view.extension.is_single(keyspace) { passed.min(1.0) } else { passed / f64::from(count) }
+    if view.topology.is_single(keyspace) { passed.min(1.0) } else { passed / f64::from(count) }
 }
 
 /// `GET /key?key=K&reverse=1&bytes=N&cursor=C`.

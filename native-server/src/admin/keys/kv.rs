@@ -177,7 +177,7 @@ pub async fn bulk(
         result.may_delete = Some(may_delete);
         if let Some(view) = admin.shared.view() {
             result.lineage = Some(format!("{:016x}", view.topology.lineage));
-            result.is_cache = view.extension.settings.limits.iter().any(|(id, _)| *id == keyspace);
+            result.is_cache = view.topology.settings.limits.iter().any(|(id, _)| *id == keyspace);
         }
     }
     for (index, place) in (0..).zip(places) {

@@ -115,7 +115,7 @@ pub async fn largest(
     let Some(view) = admin.shared.view() else { return no_member() };
     let id = JournalId { partition: PartitionId(partition), keyspace };
     let Some(state) =
-        view.partition(id.partition).filter(|_| !view.extension.is_hidden(keyspace, id.partition))
+        view.partition(id.partition).filter(|_| !view.topology.is_hidden(keyspace, id.partition))
     else {
         return bad(&format!("keyspace {} has no partition {partition}", keyspace.0));
     };

@@ -14,7 +14,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use kvorum_core::base::MemberId;
 use kvorum_core::node::Outage;
-use kvorum_core::ring::{ClusterView, Liveness, Member};
+use kvorum_core::ring::{Liveness, Member, View};
 use std::collections::BTreeMap;
 
 /// Each `name` in the query is a member, and they stop together. Without any, it answers for each member alone.
@@ -73,7 +73,7 @@ struct Faults {
 }
 
 /// Asks all members. Those of the release before have both routes too.
-async fn faults(admin: &Admin, view: &ClusterView) -> Faults {
+async fn faults(admin: &Admin, view: &View) -> Faults {
     let ask = |path| admin.call_members(view, Method::GET, path);
     let (own, readiness, statuses) =
         tokio::join!(status::describe(admin, true), ask("/readyz"), ask("/status?local=1&brief=1"));

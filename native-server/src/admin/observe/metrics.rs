@@ -189,7 +189,7 @@ fn cluster_lines(admin: &Admin, text: &mut Text) {
         text.line("kvorum_gossip_members", &[("state", &name)], &count);
     }
     let owned = topology.partitions.iter().filter(|state| state.owners.contains(&view.me)).count();
-    let moving = view.extension.moving_count(topology);
+    let moving = view.topology.moving_count();
     let ratio = owned as f64 / topology.partitions.len().max(1) as f64;
     text.one("kvorum_ring_owned_ratio", "gauge", "Share of the partitions that this node holds.", &ratio);
     text.one(
@@ -305,7 +305,7 @@ fn database_lines(admin: &Admin, snapshots: &[Snapshot], text: &mut Text) {
         text.line("kvorum_database_bytes", &[("database", database)], &bytes);
     }
     text.head("kvorum_database_owner", "gauge", "1 if this node is an owner of a single database.");
-    for id in view.topology.keyspaces.iter().map(|it| it.id).filter(|id| view.extension.is_single(*id)) {
+    for id in view.topology.keyspaces.iter().map(|it| it.id).filter(|id| view.topology.is_single(*id)) {
         let is_owner = super::sizes::owners(&view, id).contains(&view.me);
         text.line("kvorum_database_owner", &[("database", &id.0)], &u8::from(is_owner));
     }

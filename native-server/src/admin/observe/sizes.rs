@@ -3,7 +3,7 @@
 use crate::api::reports::{Size, Sizes};
 use kvorum_core::base::{KeyspaceId, MemberId};
 use kvorum_core::data::Snapshot;
-use kvorum_core::ring::{ClusterView, Keyspace, Mode};
+use kvorum_core::ring::{Keyspace, Mode, View};
 
 /// What a member has said that it holds.
 pub struct Holding<'a> {
@@ -14,7 +14,7 @@ pub struct Holding<'a> {
 }
 
 /// Returns what the shards of this node hold.
-pub fn held(view: &ClusterView, snapshots: &[Snapshot]) -> Sizes {
+pub fn held(view: &View, snapshots: &[Snapshot]) -> Sizes {
     let size = |keyspace: &Keyspace| {
         let counts = || snapshots.iter().filter_map(|snapshot| snapshot.counters.keyspaces.get(&keyspace.id));
         let bytes = (keyspace.mode == Mode::Strong).then(|| counts().map(|count| count.bytes).sum());
@@ -24,15 +24,15 @@ pub fn held(view: &ClusterView, snapshots: &[Snapshot]) -> Sizes {
 }
 
 /// Returns the owners of a single database.
-pub fn owners(view: &ClusterView, database: KeyspaceId) -> &[MemberId] {
+pub fn owners(view: &View, database: KeyspaceId) -> &[MemberId] {
     view.partition(view.partition_of(database, &[])).map_or(&[], |state| &state.owners)
 }
 
 /// Returns the size of one copy of each database. It is an estimate while members are missing or behind.
-pub fn of_cluster(view: &ClusterView, holdings: &[Holding<'_>]) -> Sizes {
+pub fn of_cluster(view: &View, holdings: &[Holding<'_>]) -> Sizes {
     let topology = &view.topology;
     let size = |Keyspace { id, .. }: &Keyspace| {
-        let single_owners = view.extension.is_single(*id).then(|| owners(view, *id));
+        let single_owners = view.topology.is_single(*id).then(|| owners(view, *id));
         let states: Vec<_> =
             view.partitions_of(*id).filter_map(|partition| view.partition(partition)).collect();
         let share = |member: MemberId| states.iter().filter(|state| state.owners.contains(&member)).count();

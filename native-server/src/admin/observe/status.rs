@@ -13,7 +13,7 @@ use axum::http::Method;
 use kvorum_core::base::{Format, PartitionId};
 use kvorum_core::data::Progress;
 use kvorum_core::message::Protocols;
-use kvorum_core::ring::{ClusterView, Keyspace, Liveness, Topology};
+use kvorum_core::ring::{Keyspace, Liveness, Topology, View};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -104,8 +104,17 @@ pub async fn snapshot(admin: &Admin) -> serde_json::Value {
         "node": own.name,
         "me": view.as_ref().map(|view| view.me),
         "liveness": view.as_ref().map(|view| view.liveness.clone()),
-        "topology": view.as_ref().map(|view| view.topology.as_ref().clone()),
+        "topology": view.as_ref().map(|view| ring_of(&view.topology)),
         "local": own,
+    })
+}
+
+/// The members, owners and keyspaces of a topology. Its other fields, such as the users, stay in the node.
+fn ring_of(topology: &Topology) -> serde_json::Value {
+    let Topology { lineage, epoch, next_member, members, former, partitions, .. } = topology;
+    serde_json::json!({
+        "lineage": lineage, "epoch": epoch, "next_member": next_member, "members": members, "former": former,
+        "partitions": partitions, "keyspaces": topology.named_keyspaces().collect::<Vec<_>>(),
     })
 }
 
@@ -163,7 +172,7 @@ pub async fn describe(admin: &Admin, is_brief: bool) -> Local {
     local
 }
 
-async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) -> Status<Keyspace> {
+async fn cluster(admin: &Admin, view: &View, own: Local, is_brief: bool) -> Status<Keyspace> {
     let topology = &view.topology;
     let mut answers: BTreeMap<String, Local> = BTreeMap::from([(own.name.clone(), own)]);
     let mut silences = BTreeMap::new();
@@ -188,7 +197,7 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             Some((owner.clone(), root.clone()))
         };
         let roots = owners.iter().filter_map(root).collect();
-        let waiting = view.extension.waiting_move(PartitionId(index as u16));
+        let waiting = view.topology.waiting_move(PartitionId(index as u16));
         let waits_for = waiting.iter().flat_map(|it| &it.receivers).map(|id| name(*id)).collect();
         let next = state.next.iter().map(|id| name(*id)).collect();
         Partition { id: index as u16, next, waits_for, roots, owners }
@@ -242,17 +251,17 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
         lineage: format!("{:016x}", topology.lineage),
         node: name(view.me),
         partition_count: topology.partition_count(),
-        placement: view.extension.settings.placement.name().into(),
-        tokens: view.extension.settings.placement.token_count(),
-        lead_zones: view.extension.lead_zones.clone(),
-        protocol: view.extension.is_in_force().then_some(view.extension.protocol),
+        placement: view.topology.settings.placement.name().into(),
+        tokens: view.topology.settings.placement.token_count(),
+        lead_zones: view.topology.lead_zones.clone(),
+        protocol: view.topology.has_journals().then_some(view.topology.protocol),
         protocol_waits_for: awaited.into_iter().map(name).collect(),
         keyspaces: topology.named_keyspaces().cloned().collect(),
         databases: topology.keyspaces.clone(),
         single_databases: topology
             .keyspaces
             .iter()
-            .filter(|it| view.extension.is_single(it.id))
+            .filter(|it| view.topology.is_single(it.id))
             .map(|it| it.id.0)
             .collect(),
         sharding: Sharding::under_way(view).map(|sharding| {
@@ -260,11 +269,11 @@ async fn cluster(admin: &Admin, view: &ClusterView, own: Local, is_brief: bool) 
             Sharding { progress, ..sharding }
         }),
         sizes: sizes::of_cluster(view, &holdings.collect::<Vec<_>>()),
-        caches: view.extension.settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect(),
-        standalone: view.extension.settings.standalone,
+        caches: view.topology.settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect(),
+        standalone: view.topology.settings.standalone,
         nodes: topology.members.iter().map(node).collect(),
         problems: problems::merge(current.flat_map(|local| &local.problems)),
-        moving: view.extension.moving_count(topology).max(view.extension.merging.len()),
+        moving: view.topology.moving_count().max(view.topology.merging.len()),
         partitions: topology.partitions.iter().filter(|_| !is_brief).enumerate().map(partition).collect(),
         hints: answers.values().map(|local| local.hints).sum(),
         keys: answers.values().map(|local| local.keys).sum(),

@@ -88,7 +88,7 @@ impl Admin {
     /// How far this node has copied the keyspace that is being sharded, if it runs the copier.
     pub async fn copy_progress(&self) -> Option<Progress> {
         let view = self.shared.view()?;
-        view.extension.sharding?.stage.attempt().filter(|attempt| attempt.copier == view.me)?;
+        view.topology.sharding?.stage.attempt().filter(|attempt| attempt.copier == view.me)?;
         self.look(|shard, _, _| shard.copy_progress()).await.into_iter().flatten().next()
     }
 

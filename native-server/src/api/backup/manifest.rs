@@ -12,7 +12,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use kvorum_core::backup::Entry;
 use kvorum_core::base::{KeyspaceId, Reader, Writer, checksum};
 use kvorum_core::data::BackedUp;
-use kvorum_core::ring::{CacheLimits, Extension, Libraries, Placement, Settings, TOKEN_COUNT_MAX, Topology};
+use kvorum_core::ring::{CacheLimits, Libraries, Placement, Settings, TOKEN_COUNT_MAX, Topology};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,7 +64,7 @@ pub struct Manifest {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_collections: bool,
     pub(super) keys: Seal,
-    /// The encoded topology in base64. A restore takes everything from it except members and owners.
+    /// The base of the topology, in base64. A restore takes everything from it except members and owners.
     topology: String,
 }
 
@@ -112,45 +112,37 @@ impl Manifest {
     /// The manifest of a backup that has no keys yet.
     pub fn new(topology: &Topology, began_ms: u64) -> Manifest {
         let mut bytes = Vec::new();
-        topology.encode(&mut bytes);
+        topology.encode_base(&mut bytes);
+        let Topology { single, spread, ref settings, .. } = *topology;
         Manifest {
             written_by: env!("CARGO_PKG_VERSION").into(),
             began_ms,
             without: BTreeMap::new(),
             at_risk: BTreeSet::new(),
-            single: 0,
-            spread: 0,
-            standalone: false,
-            tokens: None,
-            keyspace_events: 0,
-            caches: BTreeMap::new(),
-            libraries: Arc::default(),
+            single,
+            spread: spread & !single,
+            standalone: settings.standalone,
+            tokens: Some(settings.placement.token_count()).filter(|count| *count > 0),
+            keyspace_events: settings.keyspace_events,
+            caches: settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect(),
+            libraries: topology.libraries.clone(),
             key_counts: topology.keyspaces.iter().map(|keyspace| (keyspace.id.0, 0)).collect(),
             has_collections: false,
             keys: Seal::default(),
             topology: BASE64_STANDARD.encode(bytes),
         }
     }
-    /// Writes down the extension of the collector's header, which has only these fields set.
-    pub fn set_extension(&mut self, Extension { single, spread, settings, libraries, .. }: &Extension) {
-        self.libraries.clone_from(libraries);
-        self.spread = spread & !single;
-        (self.single, self.standalone, self.keyspace_events) =
-            (*single, settings.standalone, settings.keyspace_events);
-        self.tokens = Some(settings.placement.token_count()).filter(|count| *count > 0);
-        self.caches = settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect();
-    }
-    /// What was noted so.
-    pub fn extension(&self) -> Extension {
+    /// Adds the fields that the manifest keeps beside the base of the topology.
+    fn complete(&self, base: Topology) -> Topology {
         let Manifest { single, spread, standalone, keyspace_events, .. } = *self;
         let placement = Placement::with_tokens(self.tokens.unwrap_or(0));
         let limits = self.caches.iter().map(|(id, limits)| (KeyspaceId(*id), *limits)).collect();
-        Extension {
+        Topology {
             single,
             spread,
             settings: Settings { standalone, keyspace_events, limits, placement },
             libraries: self.libraries.clone(),
-            ..Extension::default()
+            ..base
         }
     }
     /// The keys of all keyspaces.
@@ -164,8 +156,8 @@ impl Manifest {
     }
     /// Whether it is of the backup that began with that one.
     pub(super) fn continues(&self, first: &Manifest) -> bool {
-        (self.began_ms, self.extension(), &self.topology)
-            == (first.began_ms, first.extension(), &first.topology)
+        (self.began_ms, self.complete(Topology::default()), &self.topology)
+            == (first.began_ms, first.complete(Topology::default()), &first.topology)
     }
     fn format(&self) -> u32 {
         match self {
@@ -200,7 +192,10 @@ impl Manifest {
         }
         let topology = BASE64_STANDARD.decode(&manifest.topology).map_err(damaged)?;
         match Topology::decode(&mut Reader::new(&topology)) {
-            Ok(topology) => Ok((manifest, topology)),
+            Ok(base) => {
+                let topology = manifest.complete(base);
+                Ok((manifest, topology))
+            }
             Err(error) if error.newer().is_some() => {
                 Err(format!("was written by version {}: run a newer kvorum", manifest.written_by))
             }

@@ -8,7 +8,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use kvorum_core::backup::Entry;
 use kvorum_core::base::PartitionId;
 use kvorum_core::data::{BackedUp, BackupCheck};
-use kvorum_core::ring::{Extension, Topology};
+use kvorum_core::ring::Topology;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Seek, SeekFrom};
@@ -22,8 +22,6 @@ pub struct Backup {
     pub manifest: Manifest,
     /// The topology of the cluster when the backup began.
     pub topology: Topology,
-    /// Says which keyspaces have one journal.
-    extension: Extension,
     /// What messages call `file`.
     name: String,
     file: File,
@@ -53,8 +51,7 @@ impl Backup {
             in_folder.map_or_else(|| read_head(&mut file), Ok).map_err(|why| format!("{name} {why}"))?;
         let is_file = file.metadata().is_ok_and(|metadata| metadata.is_file());
         let start = file.stream_position().ok().filter(|_| is_file);
-        let extension = manifest.extension();
-        Ok(Backup { manifest, topology, extension, name, file, is_stream, start })
+        Ok(Backup { manifest, topology, name, file, is_stream, start })
     }
     /// Whether [`Backup::read`] can be called more than once. With a pipe it cannot.
     pub fn is_rereadable(&self) -> bool {
@@ -94,7 +91,7 @@ impl Backup {
     pub fn partition_of(&self, entry: &Entry) -> PartitionId {
         match entry.content() {
             BackedUp::Elements(partition) => partition,
-            _ => self.extension.partition_of(entry.keyspace, &entry.key, self.topology.partition_count()),
+            _ => self.topology.partition_of(entry.keyspace, &entry.key),
         }
     }
     /// Checks every entry and passes it to `take`. The backup is intact only if this returns its complete manifest.

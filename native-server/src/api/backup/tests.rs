@@ -4,7 +4,7 @@ use super::*;
 use bytes::Bytes;
 use kvorum_core::base::{DecodeError, Epoch, KeyspaceId, MemberId, checksum};
 use kvorum_core::data::JournalBackup;
-use kvorum_core::ring::{Extension, Keyspace, Member, Mode, PartitionState, Topology, partition_of_key};
+use kvorum_core::ring::{Keyspace, Member, Mode, PartitionState, Topology, partition_of_key};
 use kvorum_core::value::{Call, Draft, NoRecords, Time, Totals};
 use kvorum_core::version::{Actor, Body, Cell, Dot, Hlc, Sibling, Stamp};
 use std::fs;
@@ -15,16 +15,8 @@ fn topology() -> Topology {
     let state =
         PartitionState { owners: (0..3).map(MemberId).collect(), since: Epoch(1), ..Default::default() };
     let available = Keyspace { id: KeyspaceId(0), mode: Mode::Available, ..Keyspace::strong(3) };
-    Topology {
-        lineage: 7,
-        epoch: Epoch(1),
-        next_member: 5,
-        members: (0..5).map(|id| Member::new(MemberId(id), id.to_string(), id.into())).collect(),
-        former: Vec::new(),
-        users: Vec::new(),
-        partitions: vec![state; 64],
-        keyspaces: Keyspace::with_strong(vec![available]),
-    }
+    let members = (0..5).map(|id| Member::new(MemberId(id), id.to_string(), id.into())).collect();
+    Topology::new(7, members, vec![state; 64], vec![available])
 }
 
 /// A write at that time; a deletion if there is no value.
@@ -114,12 +106,11 @@ fn unknown_fields_are_ignored_and_later_formats_are_refused() {
 #[test]
 fn only_a_keyspace_that_was_single_needs_format_4() {
     for (single, spread, format, kept) in [(3, 0, 1, 0), (3, 1, 1, 0), (2, 3, 4, 1)] {
-        let mut manifest = Manifest::new(&topology(), 0);
-        manifest.set_extension(&Extension { single, spread, ..Extension::default() });
+        let manifest = Manifest::new(&Topology { single, spread, ..topology() }, 0);
         let text = String::from_utf8(manifest.encode().unwrap()).unwrap();
         let head = format!(r#"{{"format":{format},"#);
         assert!(text.starts_with(&head), "{text}");
-        assert_eq!(Manifest::decode(text.as_bytes()).unwrap().0.extension().spread, kept);
+        assert_eq!(Manifest::decode(text.as_bytes()).unwrap().1.spread, kept);
         assert!(Manifest::decode(text.replace(&head, r#"{"format":3,"#).as_bytes()).is_err());
     }
 }

@@ -9,7 +9,7 @@ use crate::command::table::Spec;
 use crate::host::resp::{Args, Replies};
 use kvorum_core::base::MemberId;
 use kvorum_core::node::Coverage;
-use kvorum_core::ring::{ClusterView, Liveness, Member, PartitionState, SLOT_COUNT, View, slot_of};
+use kvorum_core::ring::{Liveness, Member, PartitionState, SLOT_COUNT, View, slot_of};
 use std::fmt::Write;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -168,7 +168,7 @@ pub(super) fn host_port(address: &str) -> (&str, u16) {
 }
 
 /// `CLUSTER INFO` of a port that shows so many nodes, and so many masters that serve.
-pub(super) fn info(view: &ClusterView, node_count: usize, master_count: usize) -> String {
+pub(super) fn info(view: &View, node_count: usize, master_count: usize) -> String {
     let (topology, Coverage { served_count, is_ok }) = (&view.topology, Coverage::of(view));
     let mut text = String::new();
     let mut line = |name: &str, value: &dyn std::fmt::Display| {

@@ -8,7 +8,7 @@ use crate::command::session::Session;
 use crate::command::table::Spec;
 use crate::host::resp::{Args, Replies};
 use kvorum_core::command::Role;
-use kvorum_core::ring::{ClusterNode, ClusterView, SLOT_COUNT, SlotMap};
+use kvorum_core::ring::{ClusterNode, SLOT_COUNT, SlotMap, View};
 use std::fmt::Write;
 
 const ROLES: [Role; 2] = [Role::Master, Role::Replica];
@@ -24,7 +24,7 @@ struct Range {
 
 /// The map as the client of one port sees it.
 struct Shards<'a> {
-    view: &'a ClusterView,
+    view: &'a View,
     nodes: &'a [ClusterNode],
     ranges: Vec<Range>,
     role: Role,

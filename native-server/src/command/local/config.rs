@@ -37,7 +37,7 @@ const ENCODING_SETTINGS: [(&str, i32); ENCODING_COUNT] = [
 
 /// The `maxmemory` and the `maxmemory-policy` that describe a database.
 pub(super) fn maxmemory(keyspace: KeyspaceId, node: &dyn NodeFacts) -> (u64, &'static str) {
-    let limits = node.view().map(|view| view.extension.settings.limits_of(keyspace)).unwrap_or_default();
+    let limits = node.view().map(|view| view.topology.settings.limits_of(keyspace)).unwrap_or_default();
     let policy = match limits.evict {
         _ if limits.bytes_max == 0 => "noeviction",
         EvictionPolicy::Soonest => "volatile-ttl",

@@ -3,7 +3,7 @@
 use crate::command::node::NodeSettings;
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::command::Role;
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 use std::time::Instant;
 
 /// The version of Redis whose commands these are.
@@ -23,11 +23,11 @@ pub struct ServerInfo {
 
 impl ServerInfo {
     /// Collects the facts for a client in `keyspace`.
-    pub fn new(settings: &NodeSettings, view: Option<&ClusterView>, keyspace: KeyspaceId) -> ServerInfo {
+    pub fn new(settings: &NodeSettings, view: Option<&View>, keyspace: KeyspaceId) -> ServerInfo {
         // Sharding does not change what a database's clients are told.
         let is_standalone = view.map_or(settings.starts_standalone, |view| {
-            let extension = &view.extension;
-            extension.settings.standalone || extension.is_single(keyspace) || extension.was_single(keyspace)
+            let topology = &view.topology;
+            topology.settings.standalone || topology.is_single(keyspace) || topology.was_single(keyspace)
         });
         ServerInfo {
             is_cluster: keyspace == KeyspaceId(0) && !is_standalone,

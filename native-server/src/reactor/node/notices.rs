@@ -9,7 +9,7 @@ use kvorum_core::control::Notice;
 use kvorum_core::data::{LargeCell, Progress, Standing};
 use kvorum_core::lsm::Error as EngineError;
 use kvorum_core::node::CATCHING_UP_SECONDS;
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 use kvorum_core::ring::{Conflict, ConflictKind};
 use kvorum_core::version::{SIBLING_COUNT_MAX, SIBLING_COUNT_WARN};
 use std::io;
@@ -244,7 +244,7 @@ pub fn refused_by_cluster(why: &str) -> String {
 }
 
 /// Tells what the control plane of the node `me` has noticed. Members have the names of `view`.
-pub fn log_notice(notice: &Notice, me: &str, view: Option<&ClusterView>) {
+pub fn log_notice(notice: &Notice, me: &str, view: Option<&View>) {
     let name = |id: MemberId| {
         let member = view.and_then(|view| view.topology.member(id));
         member.map_or_else(|| format!("#{}", id.0), |member| member.name.clone())

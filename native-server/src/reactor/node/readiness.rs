@@ -4,7 +4,7 @@
 use super::shard::SharedShard;
 use super::shared::{Shared, Stage};
 use kvorum_core::node::{self, Links};
-use kvorum_core::ring::{ClusterView, Liveness, View};
+use kvorum_core::ring::{Liveness, View};
 use std::time::Instant;
 
 /// Returns why the node is not ready, if it is not. If all members are ready, any one may be stopped.
@@ -19,7 +19,7 @@ pub fn why_unavailable(shared: &Shared) -> Option<&'static str> {
 
 fn judge(
     shared: &Shared,
-    ask_core: impl FnOnce(&ClusterView, Links) -> Option<&'static str>,
+    ask_core: impl FnOnce(&View, Links) -> Option<&'static str>,
 ) -> Option<&'static str> {
     if shared.stage() != Stage::Running {
         return Some("stopping");

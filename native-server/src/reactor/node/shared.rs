@@ -18,7 +18,7 @@ use crate::shared::recipient::Address;
 use kvorum_core::base::{KeyspaceId, Micros};
 use kvorum_core::data::{Counters, Standing, Throttle};
 use kvorum_core::node::Preflight;
-use kvorum_core::ring::{ClusterView, Disks, Topology};
+use kvorum_core::ring::{Disks, Topology, View};
 use kvorum_core::value::Difference;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -91,7 +91,7 @@ pub struct Shared {
     /// Who listens to events.
     events: Box<dyn Events>,
     is_listened_to: AtomicBool,
-    view: RwLock<Option<Arc<ClusterView>>>,
+    view: RwLock<Option<Arc<View>>>,
     view_version: AtomicU64,
     disks: Mutex<Arc<Disks>>,
     /// The epoch of the topology whose users are in force. It may be ahead of the view's.
@@ -212,21 +212,21 @@ impl Shared {
         self.view_version.load(Ordering::Acquire)
     }
     /// The latest view.
-    pub fn view(&self) -> Option<Arc<ClusterView>> {
+    pub fn view(&self) -> Option<Arc<View>> {
         self.view.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
     /// Publishes a view to all threads.
-    pub fn set_view(&self, view: Arc<ClusterView>) {
+    pub fn set_view(&self, view: Arc<View>) {
         // First, so that no thread serves by this view with older rights.
         if let Err(why) = self.adopt_users(&view.topology) {
             return self.fail(why);
         }
-        self.settings.libraries.adopt(&view.extension.libraries);
+        self.settings.libraries.adopt(&view.topology.libraries);
         self.settings.members.follow(&view);
         let before = self.view.write().unwrap_or_else(PoisonError::into_inner).replace(view.clone());
         if let Some(before) = before {
             super::member_log::log_changes(&before.topology, &view.topology);
-            let generation = |view: &ClusterView| view.slot_map.as_ref().map(|map| map.generation());
+            let generation = |view: &View| view.slot_map.as_ref().map(|map| map.generation());
             if generation(&before) != generation(&view) {
                 let has_events = event_classes(Some(&view)).is_on();
                 self.settings.channels.on_own_slots_changed(has_events, &mut |client| self.wake(client));

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use kvorum_core::base::{MemberId, Micros};
 use kvorum_core::data::KeyCount;
 use kvorum_core::node::is_clock_off;
-use kvorum_core::ring::{ClusterView, Liveness};
+use kvorum_core::ring::{Liveness, View};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -81,7 +81,7 @@ impl StateSender {
     }
 
     #[inline(never)]
-    fn send(&mut self, cx: &Context<'_>, view: &ClusterView, links: &mut Links, ticket: u64) {
+    fn send(&mut self, cx: &Context<'_>, view: &View, links: &mut Links, ticket: u64) {
         let now = cx.now.mono;
         self.ticket = ticket;
         self.queues
@@ -131,7 +131,7 @@ impl StateSender {
     }
 
     /// Returns the updates of the Sentinel port and of the keys, as far as they are due.
-    fn check(&mut self, cx: &Context<'_>, view: &ClusterView) -> Vec<StateUpdate> {
+    fn check(&mut self, cx: &Context<'_>, view: &View) -> Vec<StateUpdate> {
         let (now, mut updates) = (cx.now.mono, Vec::new());
         if self.check_at <= now {
             self.check_at = now + CHECK_EVERY;
@@ -162,12 +162,7 @@ impl StateSender {
         self.keyspaces.iter().map(|(id, count)| (*id, aged(*count, time))).collect()
     }
 
-    fn whole_state(
-        &self,
-        now: Micros,
-        view: &ClusterView,
-        subscribers: Vec<StateUpdate>,
-    ) -> Vec<StateUpdate> {
+    fn whole_state(&self, now: Micros, view: &View, subscribers: Vec<StateUpdate>) -> Vec<StateUpdate> {
         let mut updates = vec![StateUpdate::Sentinel(self.sentinel.clone())];
         updates.extend(
             Scripts::of_process().loaded_texts(SCRIPT_BYTES_MAX).into_iter().map(StateUpdate::Script),
@@ -225,7 +220,7 @@ fn in_frames(counts: Vec<Count>, is_all: bool, name_count: u64) -> Vec<StateUpda
 }
 
 /// Counts this node's keys in the keyspaces of which it holds a part, and of which another member lacks one.
-fn wanted_counts(cx: &Context<'_>, view: &ClusterView) -> KeyCounts {
+fn wanted_counts(cx: &Context<'_>, view: &View) -> KeyCounts {
     let is_wanted =
         |id| held_count(view, view.me, id) > 0 && !others(view).all(|member| holds(view, member.id, id));
     let keyspaces = view.topology.keyspaces.iter().map(|keyspace| keyspace.id);

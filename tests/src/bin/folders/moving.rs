@@ -81,9 +81,9 @@ pub fn move_proof(nodes: &[Node], is_learning: bool) -> Result<String, String> {
         (arrived.len(), "strong ones among them of which n4 has keys"),
         (awaited.len(), "of which it has none"),
     ])?;
-    let found = format!("{found}; n4 is a learner: {}", first.extension().is_learning);
+    let found = format!("{found}; n4 is a learner: {}", first.topology().is_learning);
     // The writes during the move may have begun a few journals.
-    if awaited.len() < SOME || first.extension().is_learning != is_learning { Err(found) } else { Ok(found) }
+    if awaited.len() < SOME || first.topology().is_learning != is_learning { Err(found) } else { Ok(found) }
 }
 
 /// For a folder whose topology has no file of its own. Asks a copy of the folder. Alone it cannot change the topology.

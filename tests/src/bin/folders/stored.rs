@@ -7,7 +7,7 @@ use kvorum_core::base::Reader;
 use kvorum_core::data::peek_kept;
 use kvorum_core::lsm::{BlockCache, Db, Lookup, Options, ScanRange};
 use kvorum_core::message::{Ballot, Step, StepId, Summary};
-use kvorum_core::ring::{Extension, Topology};
+use kvorum_core::ring::Topology;
 use kvorum_core::storage::{FileStorage, Shadow};
 use kvorum_core::value::{Held, Kind, RECORD_MARK, element_in, is_flush, is_oversized, key_in};
 use kvorum_tests::node::Node;
@@ -84,7 +84,7 @@ pub struct Form {
 pub struct Stored {
     pub format: u32,
     /// The topology in force, if it has a file of its own.
-    pub decided: Option<(Topology, Extension)>,
+    pub decided: Option<Topology>,
     /// Whether steps are kept for a backup.
     pub is_pinned: bool,
     /// For each string of over 16 MiB, whether the record of its key is in no table yet.
@@ -126,13 +126,13 @@ impl Stored {
 
     /// The partitions that move to other owners.
     pub fn moving(&self) -> BTreeSet<u16> {
-        let partitions = self.decided.iter().flat_map(|(topology, _)| (0..).zip(&topology.partitions));
+        let partitions = self.decided.iter().flat_map(|topology| (0..).zip(&topology.partitions));
         partitions.filter(|(_, state)| !state.next.is_empty()).map(|(id, _)| id).collect()
     }
 
-    /// The extension of its topology; the default if it has none.
-    pub fn extension(&self) -> Extension {
-        self.decided.as_ref().map(|(_, extension)| extension.clone()).unwrap_or_default()
+    /// Its topology; the default if it has none.
+    pub fn topology(&self) -> Topology {
+        self.decided.clone().unwrap_or_default()
     }
 
     fn read(folder: &Path) -> Result<Stored, Box<dyn Error>> {
@@ -143,7 +143,7 @@ impl Stored {
             let (mut disk, mut cache) = (Shadow::of(FileStorage::open(shard)?), BlockCache::new(1 << 20));
             // Only shard 0 has the slots of the control plane, and the topology is in the first.
             if let [Some(bytes), ..] = peek_kept(&disk) {
-                stored.decided = Some(Topology::decode_extended(&mut Reader::new(&bytes))?);
+                stored.decided = Some(Topology::decode(&mut Reader::new(&bytes))?);
             }
             let (mut db, _) = Db::open(&mut disk, &mut cache, Options::default())?;
             let mut next = Some(Bytes::new());

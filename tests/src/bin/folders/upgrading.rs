@@ -147,7 +147,7 @@ pub fn half_upgraded_during_move(site: &Site) -> Held {
 
         let stored = Stored::of_all(&nodes)?;
         let formats: Vec<_> = stored.iter().map(|it| it.format).collect();
-        let protocols: Vec<_> = stored.iter().map(|it| it.extension().protocol).collect();
+        let protocols: Vec<_> = stored.iter().map(|it| it.topology().protocol).collect();
         assert_eq!((&formats[..], &protocols[..]), (&[4, 4, 3, 4][..], &[5; 4][..]));
         let found = format!("formats: {formats:?}; protocols: {protocols:?}; {}", move_proof(&nodes, false)?);
         let story = "Three members of commit 44d1c2f9. n1 and n2 were upgraded. n3 was killed with format 3 and has \

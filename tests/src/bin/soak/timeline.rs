@@ -1,7 +1,7 @@
 //! `soak timeline`: what each node of a run believes about its cluster, whenever that changes.
 
 use kvorum_core::base::Micros;
-use kvorum_core::ring::{ClusterView, Member};
+use kvorum_core::ring::{Member, View};
 use kvorum_core::sim::{LAST_ANSWERS, NodeIndex, Options, Script, World};
 
 /// Prints the script's lines and the changes in the order of time. Returns whether the run kept its promises.
@@ -35,8 +35,8 @@ pub fn print((options, script): (Options, Script)) -> bool {
     world.violations().is_empty()
 }
 
-fn describe(view: &ClusterView) -> String {
-    let (topology, extension) = (&view.topology, &view.extension);
+fn describe(view: &View) -> String {
+    let topology = &view.topology;
     let member = |member: &Member| {
         let states = [
             (member.refilling, "+refilling"),
@@ -48,16 +48,16 @@ fn describe(view: &ClusterView) -> String {
     };
     let counts = [
         (topology.partitions.iter().filter(|state| !state.next.is_empty()).count(), "moving"),
-        (extension.at_risk.len(), "at risk"),
-        (extension.merging.len(), "merging"),
-        (extension.forked.len(), "forked"),
+        (topology.at_risk.len(), "at risk"),
+        (topology.merging.len(), "merging"),
+        (topology.forked.len(), "forked"),
     ];
     let mut words = vec![format!("{:02x}/{} {:?}", topology.lineage >> 56, topology.epoch.0, view.folder)];
     words.extend(topology.members.iter().map(member));
     words.extend(
         counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("({count} {word})")),
     );
-    words.extend(extension.is_learning.then(|| "(learning)".into()));
+    words.extend(topology.is_learning.then(|| "(learning)".into()));
     words.extend(view.conflicts.iter().map(|conflict| format!("[{} {:?}]", conflict.name, conflict.kind)));
     words.join(" ")
 }

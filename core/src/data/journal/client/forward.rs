@@ -84,7 +84,7 @@ impl Forwarder {
         caller.renew(cx, attempts.worked_at(cx));
         // A listing waits through a pause, which is no silence.
         let is_closed = matches!(query, Query::List(_)) && cx.is_closed(id);
-        if is_closed && cx.view().extension.is_paused(id.keyspace) {
+        if is_closed && cx.view().topology.is_paused(id.keyspace) {
             caller.renew(cx, cx.now().mono);
         }
         let is_late = caller.deadline(cx) <= cx.now().mono;

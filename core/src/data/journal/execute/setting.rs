@@ -41,11 +41,11 @@ impl Setting {
             last: state.applied,
             keyspace: id.keyspace,
             partition: id.partition,
-            is_atomic: cx.view().extension.is_atomic(id.keyspace),
+            is_atomic: cx.view().topology.is_atomic(id.keyspace),
             copying: copying_of(cx, id),
             quota: quotas.quota_of(cx, id, &state.summary.totals),
             votes_needed: cx.votes_needed(id.partition),
-            events: EventClasses(cx.view().extension.settings.keyspace_events),
+            events: EventClasses(cx.view().topology.settings.keyspace_events),
             seed,
             sample_shift: cx.activity.sample_shift(),
             key_bytes_max: config.key_bytes_max,
@@ -94,15 +94,15 @@ impl Setting {
 
 #[inline]
 fn copying_of(cx: &Context, id: JournalId) -> Copying {
-    let extension = &cx.view().extension;
-    if extension.spread == 0 {
+    let topology = &cx.view().topology;
+    if topology.spread == 0 {
         return Copying { is_closed: cx.is_retired(id), ..Copying::default() };
     }
-    let stage = extension.stage_of(id.keyspace);
+    let stage = topology.stage_of(id.keyspace);
     Copying {
         attempt: stage.and_then(Stage::attempt).map_or(0, |attempt| attempt.epoch.0),
         pause: stage.and_then(Stage::pause).map_or(0, |pause| pause.0),
         is_closed: cx.is_closed(id),
-        was_single: extension.was_single(id.keyspace),
+        was_single: topology.was_single(id.keyspace),
     }
 }

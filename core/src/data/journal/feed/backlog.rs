@@ -89,7 +89,7 @@ impl Backlog {
     /// Keeps and tells what a step has changed that was just applied.
     #[inline]
     pub fn on_step(&mut self, cx: &mut Context, responder: &mut Responder, id: JournalId, step: &Step) {
-        if self.is_wanted() && !cx.view().extension.is_hidden(id.keyspace, id.partition) {
+        if self.is_wanted() && !cx.view().topology.is_hidden(id.keyspace, id.partition) {
             let is_unnamed = is_flush(&step.removed);
             let bytes = if is_unnamed { UNNAMED.into() } else { encode(step.notes(), &mut step.changes()) };
             self.tell(cx, responder, (id, step.before()), bytes);

@@ -140,7 +140,7 @@ impl Listener {
             for id in cx
                 .partitions()
                 .map(|partition| JournalId { partition, keyspace })
-                .filter(|id| !view.extension.is_hidden(keyspace, id.partition))
+                .filter(|id| !view.topology.is_hidden(keyspace, id.partition))
             {
                 // The journals of a keyspace that is made while the feed is live are followed from their
                 // first step.

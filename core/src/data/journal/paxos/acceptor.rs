@@ -159,7 +159,7 @@ impl Acceptor {
     pub fn on_inherit(&mut self, cx: &mut Context, heir: ReplyTo, since: Epoch, after: u64) {
         let (id, state) = (heir.id, cx.partition(heir.id.partition));
         let is_complete = state.owners.contains(&cx.me()) && !cx.is_refilling();
-        let is_source = is_complete || cx.view().extension.is_merging(id.partition);
+        let is_source = is_complete || cx.view().topology.is_merging(id.partition);
         if state.since < since || !is_source || has_void_data(cx) {
             return heir.refuse(cx, RefusedWhy::NotOwner);
         }

@@ -40,7 +40,7 @@ struct Targets {
 pub fn positions(cx: &mut Context, peer: MemberId, group: u8) -> Positions {
     let is_shared = |id: JournalId| {
         let state = cx.partition(id.partition);
-        !cx.view().extension.is_merging(id.partition)
+        !cx.view().topology.is_merging(id.partition)
             && [cx.me(), peer].iter().all(|it| state.is_owned_by(*it))
     };
     let journals = cx.store.journals();
@@ -77,7 +77,7 @@ pub fn on_compare(cx: &mut Context, peer: ReplyTo, theirs: u128) -> Option<Posit
 /// Tells the other owners at once that a large step is applied, so that they drop it before it reaches a
 /// table.
 pub fn tell_if_large(cx: &mut Context, id: JournalId, step: &Step) {
-    if step.bytes().len() >= TOLD_BYTES_MIN && !cx.view().extension.is_merging(id.partition) {
+    if step.bytes().len() >= TOLD_BYTES_MIN && !cx.view().topology.is_merging(id.partition) {
         let others: Members = cx.electorate(id.partition).members().filter(|it| *it != cx.me()).collect();
         for owner in others {
             let steps = alloc::vec![(id.partition, id.keyspace, step.id)];

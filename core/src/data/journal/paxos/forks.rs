@@ -42,7 +42,7 @@ pub fn report(cx: &mut Context) {
     for (&partition, &since) in core::mem::take(&mut cx.status.forked).iter() {
         if cx.partition(partition).since == since {
             cx.status.forked.insert(partition, since);
-            if !cx.view().extension.is_at_risk(partition) {
+            if !cx.view().topology.is_at_risk(partition) {
                 cx.tell_control(ToControl::Forked { partition, since });
             }
         }
@@ -60,11 +60,11 @@ pub fn may_copy(cx: &mut Context, id: JournalId, source: MemberId, theirs: &Hist
     }
     let view = cx.view();
     // A merge picks the branch in `choose`. A source that is refilling gives up its own branch there.
-    if view.extension.is_merging(id.partition) || view.topology.member(source).is_none_or(|it| it.refilling) {
+    if view.topology.is_merging(id.partition) || view.topology.member(source).is_none_or(|it| it.refilling) {
         return false;
     }
     if !is_synced(cx, id) || !is_complete_owner(cx, id) {
-        return !view.extension.is_at_risk(id.partition);
+        return !view.topology.is_at_risk(id.partition);
     }
     note_fork(cx, id);
     // It may have accepted steps of the other branch, taking the missing predecessors for a gap. If it kept
@@ -85,18 +85,18 @@ pub enum Choice {
 
 /// Compares this node's journal with those of all its sources.
 pub fn choose(cx: &mut Context, id: JournalId, sources: &[(MemberId, &History)]) -> Choice {
-    let (own, extension) = (cx.store.journal(id).history(), cx.view().extension.clone());
-    let (is_at_risk, mut dropped) = (extension.is_at_risk(id.partition), Vec::new());
+    let (own, topology) = (cx.store.journal(id).history(), cx.view().topology.clone());
+    let (is_at_risk, mut dropped) = (topology.is_at_risk(id.partition), Vec::new());
     let gives_up = if cx.has_bug(Bug::LatestJournalWins) {
         false
-    } else if extension.is_merging(id.partition) {
+    } else if topology.is_merging(id.partition) {
         let all = || sources.iter().copied().chain([(cx.me(), &own)]);
         let ranked: Vec<_> = all()
-            .map(|(member, history)| (history, Trust::of(member, &extension.misled, &extension.old_copies)))
+            .map(|(member, history)| (history, Trust::of(member, &topology.misled, &topology.old_copies)))
             .collect();
         let kept = History::kept(&ranked, is_synced(cx, id)).unwrap_or(&own);
         dropped.extend(all().filter(|(_, history)| history.is_forked_from(kept)).map(|(member, _)| member));
-        if is_at_risk || (!dropped.is_empty() && is_synced(cx, id) && !extension.is_forked(id.partition)) {
+        if is_at_risk || (!dropped.is_empty() && is_synced(cx, id) && !topology.is_forked(id.partition)) {
             note_fork(cx, id);
             return Choice::Wait;
         }

@@ -23,7 +23,7 @@ use crate::data::store::{ByJournal, JournalId};
 use crate::data::timing::{CATCH_UP_ASK_EVERY, CATCH_UP_ROUND_MAX, LACKING_MAX, LEADER_BEHIND_MAX};
 use crate::data::transport::Health;
 use crate::message::{JournalMessage as Message, JournalPage as Page, OpId, RefusedWhy, StepId};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
@@ -85,11 +85,11 @@ enum State {
 
 /// Whether this node can be behind in a journal. One that is merged or at risk takes no steps.
 fn is_judged(cx: &Context, id: JournalId) -> bool {
-    let extension = &cx.view().extension;
+    let topology = &cx.view().topology;
     cx.owns(id.partition)
         && !is_sole_owner(cx, id.partition)
-        && !extension.is_merging(id.partition)
-        && !extension.is_at_risk(id.partition)
+        && !topology.is_merging(id.partition)
+        && !topology.is_at_risk(id.partition)
 }
 
 /// Returns the other owners that are up and have their data.
@@ -111,16 +111,16 @@ impl Lag {
     // --- falling behind ---
 
     /// Notices a start, a return, a refill, and the partitions that this node gains. `old` is the view before.
-    pub fn on_view(&mut self, cx: &mut Context, follower: &Follower, old: Option<&ClusterView>) {
+    pub fn on_view(&mut self, cx: &mut Context, follower: &Follower, old: Option<&View>) {
         let view = cx.view().clone();
-        let was_refilling = |old: &ClusterView| old.topology.member(old.me).is_some_and(|me| me.refilling);
+        let was_refilling = |old: &View| old.topology.member(old.me).is_some_and(|me| me.refilling);
         let old = old.filter(|old| old.returns == view.returns && (was_refilling(old) || !cx.is_refilling()));
         if old.is_some_and(|old| old.topology.epoch == view.topology.epoch) {
             return;
         }
         // A node that has missed the epoch in which a copy began may have missed steps of its targets too.
         let old = old.filter(|old| {
-            old.extension.spread == view.extension.spread || old.topology.epoch.0 + 1 == view.topology.epoch.0
+            old.topology.spread == view.topology.spread || old.topology.epoch.0 + 1 == view.topology.epoch.0
         });
         for partition in cx.partitions().filter(|it| !old.is_some_and(|old| old.owns(*it))) {
             for keyspace in view.topology.keyspaces.iter().map(|keyspace| keyspace.id) {
@@ -246,7 +246,7 @@ impl Lag {
     /// A learner that is behind in none of its new journals asks for its vote.
     fn tell_if_caught_up(&self, cx: &mut Context) {
         let view = cx.view();
-        if view.extension.is_learning
+        if view.topology.is_learning
             && view.topology.is_receiving(view.me)
             && (self.behind_count == 0 || !self.behind.keys().any(|id| view.is_learner(id.partition)))
         {
@@ -315,8 +315,7 @@ impl Lag {
         for (id, behind) in self.behind.iter().take(self.behind_count) {
             let no_room = follower.no_room(cx, id);
             let is_blocked = behind.state == State::Blocked || no_room.is_some();
-            let is_voter =
-                cx.partition(id.partition).owners.contains(&view.me) || !view.extension.is_learning;
+            let is_voter = cx.partition(id.partition).owners.contains(&view.me) || !view.topology.is_learning;
             standing.is_catching_up |= is_voter && !is_blocked && !cx.has_bug(Bug::ReadyWhileBehind);
             standing.is_blocked |= is_voter && is_blocked;
             standing.is_receiving |= !is_blocked;

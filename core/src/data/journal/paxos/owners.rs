@@ -49,10 +49,10 @@ pub fn check_own_epoch(cx: &Context, id: JournalId) -> Result<(), RefusedWhy> {
 /// owners of a partition that is being merged, or is at risk, may lack its newest steps.
 #[inline]
 pub fn may_lead(cx: &Context, id: JournalId) -> Result<(), RefusedWhy> {
-    let extension = &cx.view().extension;
+    let topology = &cx.view().topology;
     let is_clock_wrong = cx.wall_clock().error_ms().is_some() && !cx.has_bug(Bug::StepTrustsOneClock);
     let is_refilling = cx.is_refilling() && !cx.has_bug(Bug::LostStoreVotes);
-    let is_restricted = extension.is_merging(id.partition) || extension.is_at_risk(id.partition);
+    let is_restricted = topology.is_merging(id.partition) || topology.is_at_risk(id.partition);
     let is_learner = cx.view().is_learner(id.partition);
     if is_clock_wrong || is_refilling || is_restricted || is_learner || has_void_data(cx) {
         Err(RefusedWhy::NotOwner)
@@ -73,7 +73,7 @@ pub fn check_majority(cx: &Context, partition: PartitionId) -> Result<(), Refusa
 /// Whether no step can be decided until followers have caught up: the partition is being merged, or too few
 /// of its owners still have their data.
 pub fn is_undecidable(cx: &Context, partition: PartitionId) -> bool {
-    !cx.electorate(partition).is_decided(|_| true) || cx.view().extension.is_merging(partition)
+    !cx.electorate(partition).is_decided(|_| true) || cx.view().topology.is_merging(partition)
 }
 
 /// Whether the cluster has given this node up, so that its data is about to be deleted.
@@ -86,7 +86,7 @@ pub fn has_void_data(cx: &Context) -> bool {
 /// does, no step is proposed, and keys can be listed.
 #[inline]
 fn has_unreported_fork(cx: &Context, partition: PartitionId) -> bool {
-    cx.status.is_forked(partition) && !cx.view().extension.is_at_risk(partition)
+    cx.status.is_forked(partition) && !cx.view().topology.is_at_risk(partition)
 }
 
 /// Whether this node is the only owner of a partition, and no other is about to become one.
@@ -98,7 +98,7 @@ pub fn is_sole_owner(cx: &Context, partition: PartitionId) -> bool {
 
 /// Whether a journal has never had a record, because its keyspace is single and lies in another partition.
 pub fn is_unused(cx: &Context, id: JournalId) -> bool {
-    cx.view().extension.is_unused(id.keyspace, id.partition)
+    cx.view().topology.is_unused(id.keyspace, id.partition)
 }
 
 /// Whether a leader can expect an answer from an acceptor. This node's own disk is judged elsewhere.
@@ -113,7 +113,7 @@ pub fn is_answering(cx: &Context, id: JournalId, acceptor: MemberId) -> bool {
 /// so. Among equals, those in the lead zones go first.
 pub fn candidates(cx: &Context, partition: PartitionId) -> Members {
     let (state, now) = (cx.partition(partition), cx.now().mono);
-    let new = state.next.iter().filter(|it| !state.owners.contains(it) && !cx.view().extension.is_learning);
+    let new = state.next.iter().filter(|it| !state.owners.contains(it) && !cx.view().topology.is_learning);
     let (mut candidates, mut best) = (Members::new(), Health::Suspected);
     for &owner in state.owners.iter().chain(new).filter(|owner| cx.view().is_usable(**owner)) {
         let health = cx.transport.health(owner, partition);

@@ -30,7 +30,7 @@ use crate::data::transport::{Health, Outstanding};
 use crate::lsm::{self, Purpose};
 use crate::message::{Ballot, Decline, JournalHistory as History, JournalMessage as Message};
 use crate::message::{JournalPage as Page, OpId, RefusedWhy, Step, StepId};
-use crate::ring::ClusterView;
+use crate::ring::View;
 use crate::version::Hlc;
 use alloc::vec::Vec;
 
@@ -439,7 +439,7 @@ impl<M: StateMachine> Paxos<M> {
         step: StepId,
         truncate_to: u64,
     ) {
-        if !cx.view().extension.is_merging(from.id.partition) {
+        if !cx.view().topology.is_merging(from.id.partition) {
             self.follow(cx, machine, from, step, truncate_to);
         }
     }
@@ -631,7 +631,7 @@ impl<M: StateMachine> Paxos<M> {
     // --- being behind ---
 
     /// See [`Lag::on_view`].
-    pub fn notice_lag(&mut self, cx: &mut Context, old: Option<&ClusterView>) {
+    pub fn notice_lag(&mut self, cx: &mut Context, old: Option<&View>) {
         self.lag.on_view(cx, &self.follower, old);
     }
 

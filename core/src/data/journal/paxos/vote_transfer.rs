@@ -163,7 +163,7 @@ impl VoteTransfer {
             return None;
         }
         transfer.history = Some(history);
-        if cx.view().extension.is_merging(id.partition) && !transfer.is_chosen {
+        if cx.view().topology.is_merging(id.partition) && !transfer.is_chosen {
             return None;
         }
         if transfer.last_index.is_none_or(|last_index| transfer.after < last_index) {

@@ -8,13 +8,13 @@ use crate::value::Phase;
 
 /// Returns the phase that a journal should have, if its records have to go.
 pub fn emptied_phase(cx: &Context, id: JournalId) -> Option<Phase> {
-    let (extension, state) = (&cx.view().extension, &cx.store.journal(id).state);
-    if !extension.is_hidden(id.keyspace, id.partition) {
+    let (topology, state) = (&cx.view().topology, &cx.store.journal(id).state);
+    if !topology.is_hidden(id.keyspace, id.partition) {
         return None;
     }
     let phase = state.summary.totals.phase;
-    match extension.stage_of(id.keyspace) {
-        _ if extension.was_single(id.keyspace) => {
+    match topology.stage_of(id.keyspace) {
+        _ if topology.was_single(id.keyspace) => {
             (phase != Phase::Retired && state.applied.index > 0).then_some(Phase::Retired)
         }
         // After a loss the targets may have more than the source, so they stay until the operator has chosen an exit.

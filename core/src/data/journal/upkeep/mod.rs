@@ -123,11 +123,11 @@ impl Upkeep {
         quotas: &mut Quotas,
         is_led: &dyn Fn(&Context, JournalId) -> bool,
     ) -> Vec<JournalId> {
-        let keyspaces: Vec<KeyspaceId> = cx.view().extension.settings.limits.keys().copied().collect();
+        let keyspaces: Vec<KeyspaceId> = cx.view().topology.settings.limits.keys().copied().collect();
         let mut due = Vec::new();
         *quotas = Quotas::default();
         for keyspace in keyspaces {
-            let limits = cx.view().extension.settings.limits_of(keyspace);
+            let limits = cx.view().topology.settings.limits_of(keyspace);
             let (used, journals) = quotas.measure(cx, keyspace);
             for (id, task) in
                 eviction::plan(cx, limits, used, journals, is_led).into_iter().take(SWEEP_COUNT_MAX)
@@ -147,7 +147,7 @@ impl Upkeep {
         cx: &Context,
         is_led: &dyn Fn(&Context, JournalId) -> bool,
     ) -> Vec<JournalId> {
-        if cx.view().extension.spread == 0 {
+        if cx.view().topology.spread == 0 {
             return Vec::new();
         }
         let is_due = |id: JournalId, _: &_| {
@@ -209,7 +209,7 @@ impl Chores {
     /// limits since it was planned, or the journal was closed.
     pub fn begin_step(&mut self, cx: &mut Context, id: JournalId, tables: &mut dyn Tables) -> Option<Sweep> {
         self.task.take_if(|(_, limits)| {
-            *limits != cx.view().extension.settings.limits_of(id.keyspace) || cx.is_closed(id)
+            *limits != cx.view().topology.settings.limits_of(id.keyspace) || cx.is_closed(id)
         });
         core::mem::take(&mut self.is_due).then(|| {
             let expired = expiry::sweep_range(cx, id).and_then(|(range, sweeping)| {

@@ -36,7 +36,7 @@ fn pinned_bytes(totals: &Totals) -> u64 {
 
 /// The copy of a cache does not count toward its size.
 fn is_hidden(cx: &Context, id: JournalId) -> bool {
-    cx.view().extension.is_hidden(id.keyspace, id.partition)
+    cx.view().topology.is_hidden(id.keyspace, id.partition)
 }
 
 pub fn part_of(whole: u64, part: u64, all: u64) -> u64 {
@@ -90,7 +90,7 @@ impl Quotas {
     /// Returns what the next step of a journal may add, if its keyspace is a cache.
     #[inline]
     pub fn quota_of(&self, cx: &Context, id: JournalId, totals: &Totals) -> Option<Quota> {
-        let limits = cx.view().extension.settings.limits.get(&id.keyspace).filter(|_| !is_hidden(cx, id))?;
+        let limits = cx.view().topology.settings.limits.get(&id.keyspace).filter(|_| !is_hidden(cx, id))?;
         let bytes_max = if limits.bytes_max == 0 { u64::MAX } else { limits.bytes_max };
         let used = self.0.get(&id.keyspace).copied().unwrap_or_default();
         let share = used.share(cx, bytes_max);

@@ -55,7 +55,7 @@ impl Limits {
         let Some(&limits) = self.wanted.get(count) else { return };
         let keyspace = Keyspace { id: KEYSPACE, ..Keyspace::strong(cluster.options.n) };
         let request = KeyspaceRequest { keyspace, is_new: count == 0, is_single: self.is_single, limits };
-        if request.is_done(&view.topology, &view.extension) {
+        if request.is_done(&view.topology) {
             self.decided = (count + 1, view.topology.epoch);
         } else {
             cluster.deliver(cluster.now, node, Input::AlterKeyspace(request));

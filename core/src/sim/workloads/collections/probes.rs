@@ -54,7 +54,7 @@ fn common_view(cluster: &Cluster) -> Option<(Epoch, bool)> {
     let (_, best) = cluster.best_view()?;
     let mut views = cluster.hosts.iter().filter_map(|host| host.node.as_ref()?.view());
     let epoch = best.topology.epoch;
-    views.all(|view| view.topology.epoch == epoch).then(|| (epoch, best.extension.is_atomic(KEYSPACE)))
+    views.all(|view| view.topology.epoch == epoch).then(|| (epoch, best.topology.is_atomic(KEYSPACE)))
 }
 
 impl Probes {

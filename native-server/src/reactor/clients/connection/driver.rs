@@ -10,7 +10,7 @@ use crate::reactor::node::{Family, Timing, Waiter, waiter_of};
 use kvorum_core::base::{KeyspaceId, Micros, Now};
 use kvorum_core::command::{self, CommandKind, Driver, Limits, Origin, Polls, Publication, RunningTask};
 use kvorum_core::data::{Op, Reply, Request, Since};
-use kvorum_core::ring::ClusterView;
+use kvorum_core::ring::View;
 use kvorum_core::value::Difference;
 
 /// Answers up to this size are always kept, because they take less room than their command in flight did.
@@ -79,7 +79,7 @@ impl Driver for ClientDriver<'_, '_> {
     type Label = Timing;
 
     #[inline]
-    fn session_and_view(&mut self) -> (&mut command::Session, Option<&ClusterView>) {
+    fn session_and_view(&mut self) -> (&mut command::Session, Option<&View>) {
         (&mut self.client.session, self.cx.view.as_deref())
     }
 

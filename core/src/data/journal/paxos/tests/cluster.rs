@@ -12,7 +12,7 @@ use crate::lsm::BlockCache;
 use crate::message::Protocols;
 use crate::message::{Ballot, DataMessage, Decline, JournalMessage as Message, JournalPacket, OpId};
 use crate::message::{Step, StepId, StepParts, Summary};
-use crate::ring::{ClusterView, Extension, View, fixture};
+use crate::ring::{Topology, View, fixture};
 use crate::storage::MemoryDisk;
 use crate::value::WriteSet;
 use crate::version::{Actor, Hlc};
@@ -110,17 +110,14 @@ impl Cluster {
         Now { mono: self.now, wall: Micros::from_secs(1_700_000_000) + self.now }
     }
 
-    fn view_of(&self, me: u16) -> Arc<ClusterView> {
-        let extension = Arc::new(Extension {
+    fn view_of(&self, me: u16) -> Arc<View> {
+        let topology = Arc::new(Topology {
             protocol: Protocols::ALL.newest,
             is_learning: self.is_learning,
             merging: self.is_merging.then_some(JOURNAL.partition).into_iter().collect(),
-            ..Extension::default()
+            ..Topology::clone(&self.view.topology)
         });
-        Arc::new(ClusterView {
-            extension,
-            ..ClusterView::plain(View { me: MemberId(me), ..self.view.clone() })
-        })
+        Arc::new(View { topology, me: MemberId(me), ..self.view.clone() })
     }
 
     fn start(&self, me: u16, mut disk: MemoryDisk) -> Node {
