@@ -11,7 +11,7 @@ use smallvec::SmallVec;
 pub struct MemberId(pub u16);
 
 /// A few members, mostly kept without an allocation.
-pub type Members = SmallVec<[MemberId; 8]>;
+pub type Members = SmallVec<MemberId, 8>;
 
 /// The number of a decided topology. Every request carries one; a greater one is newer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize)]

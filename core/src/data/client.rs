@@ -303,7 +303,7 @@ pub enum Reply {
     /// To [`Op::Put`], [`Op::Delete`], [`Op::Expire`].
     Written(WriteReply),
     /// To [`Op::Run`]: the answer of each command.
-    Ran(SmallVec<[Response; 1]>),
+    Ran(SmallVec<Response, 1>),
     /// To [`Op::Run`]: not done, for a watched key has changed.
     Changed,
     /// To [`Op::Batch`]: the replies to its first transactions, at least one. The others are not done. A transaction that is refused for its

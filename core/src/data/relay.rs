@@ -7,7 +7,7 @@ use crate::value::Transaction;
 use smallvec::SmallVec;
 
 /// The transactions of one request. Only a batch has several.
-pub type Transactions = SmallVec<[Transaction; 1]>;
+pub type Transactions = SmallVec<Transaction, 1>;
 
 /// Which [`Reply`] a request gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

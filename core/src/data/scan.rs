@@ -140,7 +140,7 @@ impl ScanOp {
     }
     fn ask_next(&mut self, cx: &mut Context, count: usize) {
         let owners: Members = self.left.drain(..count.min(self.left.len())).collect();
-        self.awaiting.extend_from_slice(&owners);
+        self.awaiting.extend_from_slice_copy(&owners);
         self.ask(cx, &owners);
     }
     fn ask(&self, cx: &mut Context, owners: &[MemberId]) {
@@ -187,7 +187,7 @@ impl ScanOp {
             }
             (page.is_full, page.dead_end) = (true, None);
             self.answered -= page.dead.len() as u8;
-            self.left.insert_many(0, core::mem::take(&mut page.dead));
+            self.left.splice(..0, core::mem::take(&mut page.dead));
         } else if usize::from(self.answered) + self.awaiting.len() + self.left.len()
             < usize::from(self.needed)
         {

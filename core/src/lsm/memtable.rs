@@ -314,7 +314,7 @@ impl Memtable {
             false => compare(record.key, to).is_lt(),
         };
         let mut numbers = self.numbers(from, Some(to), limit, reverse).take(limit);
-        let first: SmallVec<[u32; TOUCH_COUNT]> =
+        let first: SmallVec<u32, TOUCH_COUNT> =
             numbers.by_ref().take(expected_count.min(TOUCH_COUNT)).collect();
         self.tree.slots.touch_records(&first);
         first.into_iter().chain(numbers).map(|number| self.tree.slots.record(number)).take_while(is_inside)

@@ -45,11 +45,11 @@ impl Plan {
             observers: SmallVec::new(),
         };
         let mut fallbacks: Option<Vec<MemberId>> = None;
-        let mut stand_ins: SmallVec<[(MemberId, Option<MemberId>); 2]> = SmallVec::new();
+        let mut stand_ins: SmallVec<(MemberId, Option<MemberId>), 2> = SmallVec::new();
         let joint = !state.next.is_empty() && !sabotage.is(Bug::JointSetSkipped);
         let sets = [Some(&state.owners), joint.then_some(&state.next)];
         for owners in sets.into_iter().flatten() {
-            let mut seats: SmallVec<[Seat; 4]> = SmallVec::new();
+            let mut seats: SmallVec<Seat, 4> = SmallVec::new();
             for owner in owners {
                 let holder = if view.is_usable(*owner) {
                     Some(*owner)
@@ -91,8 +91,8 @@ impl Plan {
         Plan::fallbacks(view, partition).into_iter().find(|id| !self.tally.is_holder(*id))
     }
     /// Each holder once, with the owner it stands in for (`None` for itself), in order of the walk.
-    pub fn holders(&self) -> SmallVec<[(MemberId, Option<MemberId>); 4]> {
-        let mut holders: SmallVec<[(MemberId, Option<MemberId>); 4]> = SmallVec::new();
+    pub fn holders(&self) -> SmallVec<(MemberId, Option<MemberId>), 4> {
+        let mut holders: SmallVec<(MemberId, Option<MemberId>), 4> = SmallVec::new();
         for seat in self.tally.sets.iter().flat_map(|set| &set.seats) {
             if let Some(holder) = seat.holder
                 && !holders.iter().any(|(known, _)| *known == holder)

@@ -17,26 +17,19 @@ pub struct Seat {
 }
 
 /// A set of seats of which `needed` must vote.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VoteSet {
     /// One for each owner.
-    pub seats: SmallVec<[Seat; 4]>,
+    pub seats: SmallVec<Seat, 4>,
     /// How many of them decide.
     pub needed: u8,
     /// Votes that only a sabotaged build counts.
     forged: u8,
 }
 
-impl Clone for VoteSet {
-    fn clone(&self) -> VoteSet {
-        // A copy of bytes; what `derive` writes clones seat by seat.
-        VoteSet { seats: SmallVec::from_slice(&self.seats), ..*self }
-    }
-}
-
 impl VoteSet {
     /// A set of seats.
-    pub fn new(seats: SmallVec<[Seat; 4]>, needed: u8) -> VoteSet {
+    pub fn new(seats: SmallVec<Seat, 4>, needed: u8) -> VoteSet {
         VoteSet { seats, needed, forged: 0 }
     }
     fn votes(&self) -> u8 {
@@ -74,7 +67,7 @@ pub enum Verdict {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tally {
     /// The sets; each must be met.
-    pub sets: SmallVec<[VoteSet; 1]>,
+    pub sets: SmallVec<VoteSet, 1>,
 }
 
 impl Tally {
@@ -115,7 +108,7 @@ impl Tally {
     }
     /// Takes over the votes of an earlier tally that mean the same here: of a member for itself, or for the same owner that
     /// it stood in for. Returns who voted for whom.
-    pub fn carry(&mut self, earlier: &Tally) -> SmallVec<[(MemberId, MemberId); 4]> {
+    pub fn carry(&mut self, earlier: &Tally) -> SmallVec<(MemberId, MemberId), 4> {
         let mut carried = SmallVec::new();
         for old in earlier.sets.iter().flat_map(|set| &set.seats).filter(|seat| seat.voted) {
             for seat in self.sets.iter_mut().flat_map(|set| &mut set.seats) {

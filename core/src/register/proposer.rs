@@ -54,7 +54,7 @@ struct Attempt<V> {
     step: u32,
     voters: Electorate,
     /// Promises of phase 1, with what had been accepted.
-    promises: SmallVec<[(MemberId, Option<Proposal<V>>); 3]>,
+    promises: SmallVec<(MemberId, Option<Proposal<V>>), 3>,
     /// The value of phase 2.
     value: Option<V>,
     accepted: Members,

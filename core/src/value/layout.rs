@@ -323,11 +323,11 @@ pub fn key_record(hash: u32, key: &[u8]) -> Bytes {
 
 /// The same for a lookup, which needs no allocation.
 #[inline]
-pub(super) fn key_record_for_lookup(hash: u32, key: &[u8]) -> SmallVec<[u8; 64]> {
+pub(super) fn key_record_for_lookup(hash: u32, key: &[u8]) -> SmallVec<u8, 64> {
     let mut bytes = [0; 64];
     bytes[..KEY_HEAD_BYTES].copy_from_slice(&key_head(hash));
-    let mut bytes = SmallVec::from_buf_and_len(bytes, KEY_HEAD_BYTES);
-    bytes.extend_from_slice(key);
+    let mut bytes = SmallVec::inline_with_length(bytes, KEY_HEAD_BYTES);
+    bytes.extend_from_slice_copy(key);
     bytes
 }
 
@@ -352,11 +352,11 @@ pub fn element_record(id: u64, key: &[u8]) -> Bytes {
 
 /// The same for a lookup, which needs no allocation.
 #[inline]
-pub(super) fn element_key(id: u64, key: &[u8]) -> SmallVec<[u8; 64]> {
+pub(super) fn element_key(id: u64, key: &[u8]) -> SmallVec<u8, 64> {
     let mut bytes = [ELEMENTS; 64];
     bytes[1..ELEMENT_PREFIX_BYTES].copy_from_slice(&id.to_be_bytes());
-    let mut bytes = SmallVec::from_buf_and_len(bytes, ELEMENT_PREFIX_BYTES);
-    bytes.extend_from_slice(key);
+    let mut bytes = SmallVec::inline_with_length(bytes, ELEMENT_PREFIX_BYTES);
+    bytes.extend_from_slice_copy(key);
     bytes
 }
 

@@ -17,7 +17,7 @@ pub struct Transaction {
     /// Nothing is done if one of these keys has changed.
     pub watched: Vec<(Bytes, Watch)>,
     /// In this order.
-    pub commands: SmallVec<[Command; 1]>,
+    pub commands: SmallVec<Command, 1>,
     /// Nothing is done if the responses are larger.
     pub answer_bytes_max: u32,
     /// Above zero if it continues the batch of the transaction before it. It is skipped if the earlier answers of that batch have so many
@@ -33,7 +33,7 @@ pub struct Transaction {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     /// Done, with a response for each command.
-    Done(SmallVec<[Response; 1]>),
+    Done(SmallVec<Response, 1>),
     /// Not done: a watched key has changed.
     Changed,
     /// Not done.

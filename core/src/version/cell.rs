@@ -76,7 +76,7 @@ pub enum Cover<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cell {
     pub(super) context: VersionVector,
-    pub(super) siblings: SmallVec<[Sibling; 1]>,
+    pub(super) siblings: SmallVec<Sibling, 1>,
 }
 
 /// The outcome of a merge.
@@ -132,8 +132,8 @@ impl Cell {
         self.siblings.iter().filter(|sibling| sibling.is_live(now_ms)).max_by_key(|sibling| sibling.rank())
     }
     /// The siblings that live at `now_ms`, the greatest (stamp, dot) first, one for each identity.
-    pub fn live(&self, now_ms: u64) -> SmallVec<[&Sibling; 4]> {
-        let mut live: SmallVec<[&Sibling; 4]> =
+    pub fn live(&self, now_ms: u64) -> SmallVec<&Sibling, 4> {
+        let mut live: SmallVec<&Sibling, 4> =
             self.siblings.iter().filter(|sibling| sibling.is_live(now_ms)).collect();
         live.order_by_key(|sibling| core::cmp::Reverse(sibling.rank()));
         live.dedup_by_key(|sibling| sibling.stamp);
@@ -189,11 +189,11 @@ impl Cell {
         let mut context = self.context.clone();
         context.add(sibling.dot);
         let Cover::Context(seen) = cover else {
-            let siblings = SmallVec::from_buf([sibling]);
+            let siblings = SmallVec::inline([sibling]);
             return Merged { cell: Cell { context, siblings }, discarded: 0, collisions: 0 };
         };
         context.join(seen);
-        let mut siblings: SmallVec<_> =
+        let mut siblings: SmallVec<_, _> =
             self.siblings.iter().filter(|held| !seen.covers(held.dot)).cloned().collect();
         siblings.push(sibling);
         Cell::settled(context, siblings, resolve)
@@ -205,7 +205,7 @@ impl Cell {
     }
     /// What both know together.
     pub fn merge(&self, other: &Cell, resolve: Resolve, sabotage: Sabotage) -> Merged {
-        let mut siblings: SmallVec<[Sibling; 1]> = SmallVec::new();
+        let mut siblings: SmallVec<Sibling, 1> = SmallVec::new();
         let mut keep = |mine: &Cell, theirs: &Cell| {
             for sibling in &mine.siblings {
                 let both = theirs.siblings.iter().any(|held| held.dot == sibling.dot);
@@ -233,7 +233,7 @@ impl Cell {
         merged
     }
     /// Sorts, joins the expiries of equal siblings, and under `lww` trims to the greatest.
-    fn settled(context: VersionVector, mut siblings: SmallVec<[Sibling; 1]>, resolve: Resolve) -> Merged {
+    fn settled(context: VersionVector, mut siblings: SmallVec<Sibling, 1>, resolve: Resolve) -> Merged {
         if siblings.len() == 1 {
             return Merged { cell: Cell { context, siblings }, discarded: 0, collisions: 0 };
         }

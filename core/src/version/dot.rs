@@ -42,18 +42,11 @@ pub struct Dot {
 }
 
 /// For each actor the greatest counter seen: all its writes to this key up to there are known.
-#[derive(Debug, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VersionVector {
     /// Sorted by actor, each once, counters above 0.
     /// Four fit without an allocation: the actor of the first write, and those of three owners.
-    entries: SmallVec<[(Actor, u64); 4]>,
-}
-
-impl Clone for VersionVector {
-    fn clone(&self) -> VersionVector {
-        // A copy of bytes; what `derive` writes clones entry by entry.
-        VersionVector { entries: SmallVec::from_slice(&self.entries) }
-    }
+    entries: SmallVec<(Actor, u64), 4>,
 }
 
 impl VersionVector {

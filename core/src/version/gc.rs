@@ -97,7 +97,7 @@ impl Cell {
     pub fn newer(&self, through: Hlc) -> Collected {
         let is_newer = |sibling: &&Sibling| sibling.stamp.hlc > through;
         let is_actor_of = |sibling: &Sibling, actor| sibling.dot.actor == actor;
-        let newer: SmallVec<[Sibling; 1]> = self.siblings.iter().filter(is_newer).cloned().collect();
+        let newer: SmallVec<Sibling, 1> = self.siblings.iter().filter(is_newer).cloned().collect();
         if newer.len() == self.siblings.len() {
             return Collected::Whole;
         }

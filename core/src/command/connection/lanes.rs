@@ -58,7 +58,7 @@ struct Entry {
 /// Commands of one lane that travel together, at least one.
 #[derive(Debug)]
 pub struct Batch {
-    entries: SmallVec<[Entry; 1]>,
+    entries: SmallVec<Entry, 1>,
     /// The bytes of all but the last one.
     bytes: usize,
     has_watch: bool,

@@ -32,7 +32,7 @@ pub struct ForwardOp {
     request: RequestId,
     spec: PutSpec,
     /// The latest one to each member, oldest first.
-    attempts: SmallVec<[Attempt; 3]>,
+    attempts: SmallVec<Attempt, 3>,
     /// When the next one is asked; an earlier timer means nothing.
     next_at: Micros,
     /// Those who did nothing for lack of space. They are not asked again.

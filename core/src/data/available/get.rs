@@ -74,9 +74,9 @@ pub struct GetOp {
     /// How often everyone silent was asked once more: each time waits twice as long.
     repeats: u8,
     /// Who was asked, and when.
-    asked: SmallVec<[(MemberId, Micros); 4]>,
+    asked: SmallVec<(MemberId, Micros), 4>,
     /// Who answered what.
-    answers: SmallVec<[(MemberId, Option<Bytes>); 4]>,
+    answers: SmallVec<(MemberId, Option<Bytes>), 4>,
     /// How far garbage collection had repaired the partition before anybody was asked.
     repaired_through: Hlc,
 }
@@ -162,7 +162,7 @@ impl Available {
             }
         }
         let is_behind = cx.status.is_behind(op.partition);
-        let mut holders = SmallVec::<[_; 4]>::new();
+        let mut holders = SmallVec::<_, 4>::new();
         for (holder, fallback_for) in op.plan.holders() {
             if !op.asked.iter().any(|(asked, _)| *asked == holder) {
                 let distance = if holder == me { (is_behind, false, Micros(0)) } else { cx.distance(holder) };
@@ -171,7 +171,7 @@ impl Available {
             }
         }
         holders.order_by_key(|(rank, ..)| *rank);
-        let mut to_ask: SmallVec<[(MemberId, Option<MemberId>); 4]> = SmallVec::new();
+        let mut to_ask: SmallVec<(MemberId, Option<MemberId>), 4> = SmallVec::new();
         for (_, holder, fallback_for) in holders {
             if is_heard(cx, &hoped) {
                 break;

@@ -14,7 +14,7 @@ pub const WAITED_TOO_LONG: Refusal =
     Refusal::TryAgain("the requests for its partition before it took too long");
 
 /// The results of the first transactions of a submission.
-pub type Verdicts = SmallVec<[Verdict; 1]>;
+pub type Verdicts = SmallVec<Verdict, 1>;
 
 /// A client that waits. Its request time counts silence, not work, so each sign of work renews its deadline.
 #[derive(Debug, Clone, Copy)]

@@ -42,7 +42,7 @@ pub struct Waiters {
     /// The earliest time for which a timer is set.
     armed: Option<Micros>,
     /// Other nodes that wait, and until when.
-    watchers: BTreeMap<Topic, SmallVec<[(MemberId, Micros); 2]>>,
+    watchers: BTreeMap<Topic, SmallVec<(MemberId, Micros), 2>>,
     /// What the streams that are waited for were like at their last change.
     streams: BTreeMap<Topic, StreamState>,
 }
@@ -50,7 +50,7 @@ pub struct Waiters {
 #[derive(Debug, Clone)]
 struct Parked {
     client: RequestId,
-    topics: SmallVec<[Topic; 1]>,
+    topics: SmallVec<Topic, 1>,
     group: Group,
     until: Micros,
 }
@@ -98,7 +98,7 @@ fn watch(cx: &mut Context, (id, hash, kind): Topic) -> Option<MemberId> {
 impl Waiters {
     pub fn park(&mut self, cx: &mut Context, id: JournalId, client: RequestId, wait: Wait) {
         let (Wait { keys, kind, group, passes_on, waiter, patience }, now) = (wait, cx.now().mono);
-        let topics: SmallVec<_> = keys.iter().map(|key| (id, hash_key(key), kind)).collect();
+        let topics: SmallVec<_, _> = keys.iter().map(|key| (id, hash_key(key), kind)).collect();
         let group = group.map(|name| hash_key(&name));
         self.release(cx, waiter, false);
         if passes_on {

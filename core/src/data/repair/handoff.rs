@@ -157,9 +157,9 @@ impl Handoff {
         let is_away = |id: &MemberId| cx.view().topology.is_away(*id);
         let is_owner = state.is_owned_by(target) && !is_away(&target);
         let mut awaiting =
-            Members::from_slice(if is_owner { core::slice::from_ref(&target) } else { &state.owners });
+            Members::from(if is_owner { core::slice::from_ref(&target) } else { &state.owners });
         // Who gains the partition may have been filled from the target before this.
-        awaiting.extend_from_slice(&state.next);
+        awaiting.extend_from_slice_copy(&state.next);
         awaiting.retain(|owner| !is_away(owner));
         awaiting.order();
         awaiting.dedup();

@@ -68,7 +68,7 @@ impl Store {
 
     fn touch_steps(&mut self, ids: impl Iterator<Item = JournalId>) {
         let (mut hashes, mut key) =
-            (SmallVec::<[u64; 128]>::new(), core::mem::take(&mut self.journals.scratch));
+            (SmallVec::<u64, 128>::new(), core::mem::take(&mut self.journals.scratch));
         for id in ids {
             let (journal, hash_of_step) = (self.journal(id), |index| self.db.hash(&step_key(id, index)));
             let Some((_, step)) = journal.accepted.values().next() else {
@@ -76,7 +76,7 @@ impl Store {
                 continue;
             };
             let first_kept = journal.applied().index + 1 - journal.state.kept_count;
-            hashes.extend_from_slice(&[self.db.hash(&state_key(id)), hash_of_step(first_kept)]);
+            hashes.extend_from_slice_copy(&[self.db.hash(&state_key(id)), hash_of_step(first_kept)]);
             for (record_key, _) in step.changes().take(STEP_RECORD_COUNT) {
                 push_record_key(&mut key, id, journal.state.copy, record_key);
                 hashes.push(self.db.hash(&key));

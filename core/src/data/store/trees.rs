@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use smallvec::SmallVec;
 
 /// Most clusters have one keyspace: its tree is found without a search.
-type OfPartition = SmallVec<[(KeyspaceId, Box<Tree>); 1]>;
+type OfPartition = SmallVec<(KeyspaceId, Box<Tree>), 1>;
 
 #[derive(Debug, Clone, Default)]
 pub struct Trees {

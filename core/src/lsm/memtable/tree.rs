@@ -41,7 +41,7 @@ pub(super) struct Tree {
 #[derive(Debug, Clone, Default)]
 struct Heads {
     /// All keys of the node begin with this; the heads are what follows it.
-    common: SmallVec<[u8; 24]>,
+    common: SmallVec<u8, 24>,
     heads: Vec<u64>,
 }
 
@@ -82,7 +82,7 @@ impl Heads {
         let (first, last) = (key_of(0), key_of(last));
         let shared = common_len(first, last);
         if shared >= self.common.len() + 4 {
-            self.common = SmallVec::from_slice(&first[..shared]);
+            self.common = SmallVec::from(&first[..shared]);
             for (at, head) in self.heads.iter_mut().enumerate() {
                 *head = key_prefix(&key_of(at)[shared..]);
             }
@@ -335,7 +335,7 @@ impl Tree {
     /// Removes slots of a leaf. A leaf without slots leaves the tree, so that no scan has to pass it.
     fn drain(&mut self, leaf: u32, indexes: Range<usize>) {
         let here = &mut self.leaves[leaf as usize];
-        let removed: SmallVec<[u32; LEAF_SLOT_COUNT]> = here.numbers.drain(indexes.clone()).collect();
+        let removed: SmallVec<u32, LEAF_SLOT_COUNT> = here.numbers.drain(indexes.clone()).collect();
         here.heads.heads.drain(indexes);
         if here.numbers.is_empty()
             && (here.previous, here.next) != (NONE, NONE)

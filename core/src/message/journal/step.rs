@@ -42,7 +42,7 @@ pub struct Summary {
     /// The newest stamp of a request that was done and is not remembered any more.
     pub forgotten: Hlc,
     /// The last request of some nodes: at least those that the step answers. `store/requests.rs` keeps the others.
-    pub requests: SmallVec<[(Actor, Hlc); 3]>,
+    pub requests: SmallVec<(Actor, Hlc), 3>,
 }
 
 type Change<'a> = (&'a [u8], Option<&'a [u8]>);

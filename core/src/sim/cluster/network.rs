@@ -15,7 +15,7 @@ pub(crate) const LATE_MAX: Micros = Micros::from_millis(1_000);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fate {
     /// It arrives, once or twice, at these times.
-    Arrives(SmallVec<[Micros; 2]>),
+    Arrives(SmallVec<Micros, 2>),
     /// Dropped by chance.
     Lost,
     /// Dropped by a cut.

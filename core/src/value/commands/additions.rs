@@ -80,7 +80,7 @@ impl Additions {
 
 /// Counts the first transactions that can run together, and their keys. None of them can reach a limit of answers.
 fn count_additions(next: &[Transaction], mut batch_bytes: u64) -> (usize, usize) {
-    let (mut keys, mut count, mut bytes) = (SmallVec::<[&[u8]; KEY_COUNT_MAX]>::new(), 0, 0);
+    let (mut keys, mut count, mut bytes) = (SmallVec::<&[u8], KEY_COUNT_MAX>::new(), 0, 0);
     for transaction in next.iter().take(COUNT_MAX) {
         let Some(call) = addition_of(transaction) else { break };
         let (key, batch_bytes_max) = (call.args().get(0), u64::from(transaction.batch_bytes_max));

@@ -132,7 +132,7 @@ fn apply(run: &mut Run<'_, '_>, fields: &[Field]) -> Done<Vec<Option<i64>>> {
     }
     for field in fields {
         let old = text.read(run.draft, field.bytes())?;
-        let mut new = SmallVec::<[u8; 9]>::from_slice(&old);
+        let mut new = SmallVec::<u8, 9>::from(&old[..]);
         numbers.push(field.apply(&mut new));
         if new[..] != old {
             if !core::mem::replace(&mut is_changed, true) {

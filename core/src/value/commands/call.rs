@@ -11,14 +11,14 @@ use crate::base::{DecodeError, KeyspaceId, Reader, Writer};
 use crate::value::{BYTES_IN_UNIT, Draft, Expiry, Held, Kind, NoRecords, Stop, Time, Totals, element_key};
 use alloc::{borrow::Cow, string::ToString, vec::Vec};
 use bytes::{Bytes, BytesMut};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// Most elements of one call that are read ahead of it.
 const WANTED_COUNT_MAX: usize = 1_024;
 
 const WORDS_BUFFER_BYTES: usize = 1 << 10;
 
-type Words = SmallVec<[Bytes; 3]>;
+type Words = SmallVec<Bytes, 3>;
 
 /// What a call waits for if it finds nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +48,7 @@ pub struct Call {
     /// The arguments behind the name.
     words: Words,
     /// Which of them are keys. None if they do not fit: the function then says why.
-    key_indexes: SmallVec<[u32; 4]>,
+    key_indexes: SmallVec<u32, 4>,
     message_bytes: u64,
 }
 
@@ -107,18 +107,20 @@ impl Call {
     /// Reads a key of any type. Answers with its record, or with nothing. Only an oversized string shows as chunked.
     #[inline]
     pub fn get(key: Bytes) -> Call {
-        Call::with(&string::GET, smallvec![key] as Words)
+        Call::with(&string::GET, Words::inline([key]))
     }
     /// Sets a key. Answers whether it was there.
     #[inline]
     pub fn put(key: Bytes, value: Bytes, expiry: Expiry) -> Call {
-        let mut words: Words = smallvec![key, value];
+        let mut words = Words::inline([key, value]);
         match expiry {
             Expiry::Never => {}
             Expiry::Keep => words.push("keepttl".into()),
-            Expiry::AfterSpan(at_ms) => words.extend([string::AFTER_SPAN.into(), at_ms.to_string().into()]),
+            Expiry::AfterSpan(at_ms) => {
+                words.extend([Bytes::from(string::AFTER_SPAN), at_ms.to_string().into()])
+            }
             Expiry::At(at_ms) => {
-                words.extend(["pxat".into(), at_ms.clamp(1, i64::MAX as u64).to_string().into()])
+                words.extend([Bytes::from("pxat"), at_ms.clamp(1, i64::MAX as u64).to_string().into()])
             }
         }
         Call::with(&string::PUT, words)

@@ -29,14 +29,14 @@ const SCATTERED_COUNT_MAX: u64 = 32;
 const SCAN_COUNT_MAX: u64 = 100_000;
 const SCAN_BYTES_MAX: usize = 4 << 20;
 
-pub(super) type Key = SmallVec<[u8; 64]>;
+pub(super) type Key = SmallVec<u8, 64>;
 
 /// The key of a name, behind a head.
 pub(super) fn key_behind(head: &[u8], name: &[u8]) -> Key {
-    let mut key = Key::from_slice(head);
-    key.extend_from_slice(&name[..name.len().min(NAME_BYTES_MAX)]);
+    let mut key = Key::from(head);
+    key.extend_from_slice_copy(&name[..name.len().min(NAME_BYTES_MAX)]);
     if name.len() > NAME_BYTES_MAX {
-        key.extend_from_slice(&hash128(name).to_be_bytes());
+        key.extend_from_slice_copy(&hash128(name).to_be_bytes());
     }
     key
 }

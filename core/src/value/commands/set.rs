@@ -176,7 +176,7 @@ fn combine(run: &mut Run<'_, '_>, operation: Operation) -> Done {
         if let Some(numbers) = numbers.as_mut().filter(|numbers| numbers.len() < SORTED_COUNT_MAX)
             && let Some(number) = integer(member)
         {
-            numbers.push((number, SmallVec::<[u8; 20]>::from_slice(member)));
+            numbers.push((number, SmallVec::<u8, 20>::from(member)));
             return Ok(true);
         }
         numbers.take().iter().flatten().try_for_each(|(_, member)| run.out.bulk(member))?;

@@ -115,7 +115,7 @@ fn add(run: &mut Run<'_, '_>, increments: bool) -> Done {
 }
 
 /// Scores with their members.
-type Pairs<'a> = SmallVec<[(Score, &'a [u8]); 2]>;
+type Pairs<'a> = SmallVec<(Score, &'a [u8]), 2>;
 
 /// Returns the pairs and the flags of a `ZADD`.
 pub(super) fn parse_pairs(args: Args<'_>, increments: bool) -> Done<(Pairs<'_>, [bool; 6])> {

@@ -36,7 +36,7 @@ const LAST_ID: usize = 5;
 /// Changes the count of a key. A key is in the tree while its count is above zero.
 #[derive(Debug, Clone)]
 pub(super) struct Edit {
-    pub key: SmallVec<[u8; 32]>,
+    pub key: SmallVec<u8, 32>,
     pub change: i64,
 }
 
@@ -84,10 +84,10 @@ fn push_entry(page: &mut Vec<u8>, key: &[u8], count: u64, child: Option<u64>) {
 }
 
 /// The id follows in as few bytes as it needs.
-fn page_key(id: u64) -> SmallVec<[u8; 9]> {
+fn page_key(id: u64) -> SmallVec<u8, 9> {
     let (mut key, zeros) = ([PAGE_MARK; 9], id.leading_zeros() / 8);
     key[1..].copy_from_slice(&id.unbounded_shl(8 * zeros).to_be_bytes());
-    SmallVec::from_buf_and_len(key, key.len() - zeros as usize)
+    SmallVec::inline_with_length(key, key.len() - zeros as usize)
 }
 
 /// A leaf that a search has reached.
@@ -283,7 +283,7 @@ struct Children<'a> {
     entries: Vec<u8>,
     count: u64,
     /// The pages that they replace, with their ids.
-    old: SmallVec<[(u64, Bytes); 2]>,
+    old: SmallVec<(u64, Bytes), 2>,
 }
 
 impl Children<'_> {

@@ -17,7 +17,7 @@ pub struct Attempts {
     pub id: JournalId,
     pub op: OpId,
     /// An attempt's index is its number.
-    all: SmallVec<[Attempt; 2]>,
+    all: SmallVec<Attempt, 2>,
     /// When the question is looked at next. An earlier timer means nothing.
     next_at: Micros,
 }

@@ -13,7 +13,7 @@ const PREFETCHED_COUNT_MAX: usize = 1_024;
 
 /// Loads the records of a batch into the processor's caches, so that their misses overlap.
 pub fn prefetch(cx: &mut Context, id: JournalId, transactions: &[Transaction]) {
-    let mut wanted = SmallVec::<[_; TOUCH_COUNT]>::new();
+    let mut wanted = SmallVec::<_, TOUCH_COUNT>::new();
     for transaction in transactions {
         let (is_write, room) = (transaction.may_write(), PREFETCHED_COUNT_MAX - wanted.len());
         transaction.keys().take(room).for_each(|key| wanted.push((id.keyspace, &key[..], is_write)));

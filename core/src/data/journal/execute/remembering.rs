@@ -20,7 +20,7 @@ pub struct Remembering {
     /// As the last applied step has left it, but for what is forgotten now.
     summary: Summary,
     earlier: LastRequests,
-    answered: SmallVec<[(Actor, Hlc); 3]>,
+    answered: SmallVec<(Actor, Hlc), 3>,
     wall_ms: u64,
     /// An owner that speaks protocol 6 remembers only what the last step lists.
     lists_all: bool,

@@ -42,7 +42,7 @@ struct CatchUp {
     commit: Option<(StepId, MemberId)>,
     /// All other owners have applied the steps up to this index, so they can be dropped.
     truncate_to: u64,
-    positions: SmallVec<[Position; 2]>,
+    positions: SmallVec<Position, 2>,
     /// The steps are gone, or too large for this disk.
     needs_snapshot: bool,
     /// The last source that was asked for steps had dropped them.

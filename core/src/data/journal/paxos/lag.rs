@@ -69,7 +69,7 @@ struct Round {
     epoch: Epoch,
     ask_at: Micros,
     /// The last applied step of each owner that has answered, or `None` if it has refused.
-    answers: SmallVec<[(MemberId, Option<StepId>); 2]>,
+    answers: SmallVec<(MemberId, Option<StepId>), 2>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 #[derive(Debug, Clone, Default)]
 pub struct Progress {
     /// The last question of this phase to each acceptor.
-    questions: SmallVec<[Question; 3]>,
+    questions: SmallVec<Question, 3>,
     /// Counts the questions of all phases, so that a late answer to a heartbeat meets none of a later one.
     last_number: u32,
 }

@@ -77,7 +77,7 @@ struct Reads<R> {
     /// refuses. A majority of these may lack what the later owners have committed.
     since: Epoch,
     /// The last index of each owner that has answered.
-    answers: SmallVec<[(MemberId, u64); 2]>,
+    answers: SmallVec<(MemberId, u64), 2>,
     has_registers: bool,
     /// It is known once a majority has answered.
     read_index: Option<u64>,
@@ -337,7 +337,7 @@ impl<R> Default for Waiting<R> {
 impl Poll {
     /// Chooses the nearest owners that make a majority with this node.
     fn of_nearest(cx: &Context, owners: &Arc<Electorate>) -> Poll {
-        let mut asked = Members::from_slice(&[cx.me()]);
+        let mut asked = Members::from(&[cx.me()]);
         for owner in nearest(cx, owners.voting_members().filter(|owner| *owner != cx.me())) {
             if !owners.is_decided(|it| asked.contains(&it)) {
                 asked.push(owner);
@@ -349,7 +349,7 @@ impl Poll {
     /// Adds the usable owners that were not asked yet, and returns them.
     fn add_others(&mut self, cx: &Context) -> Members {
         let others = nearest(cx, self.owners.voting_members().filter(|owner| !self.asked.contains(owner)));
-        self.asked.extend_from_slice(&others);
+        self.asked.extend_from_slice_copy(&others);
         others
     }
 }

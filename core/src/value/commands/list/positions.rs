@@ -50,7 +50,7 @@ fn moved(position: u64, by: i64) -> Done<u64> {
 }
 
 fn edit_of(position: u64, change: i64) -> Edit {
-    Edit { key: SmallVec::from_slice(&position.to_be_bytes()), change }
+    Edit { key: SmallVec::from(&position.to_be_bytes()), change }
 }
 
 #[derive(Debug, Clone, Default)]

@@ -43,9 +43,9 @@ pub fn span_of(least: Score, greatest: Score) -> Span {
 }
 
 fn edit_of(key: &[u8], member: &[u8], change: i64) -> Edit {
-    let mut key = SmallVec::from_slice(&key[1..]);
+    let mut key = SmallVec::from(&key[1..]);
     if member.len() > NAME_BYTES_MAX {
-        key.extend_from_slice(&hash_of(member).to_be_bytes());
+        key.extend_from_slice_copy(&hash_of(member).to_be_bytes());
     }
     Edit { key, change }
 }
@@ -56,7 +56,7 @@ pub struct SortedSet<'k> {
     pub map: Collection<'k>,
     /// The keys that do not belong into the tree; `None` if all do.
     unindexed: Option<Span>,
-    edits: SmallVec<[Edit; 2]>,
+    edits: SmallVec<Edit, 2>,
 }
 
 impl<'k> SortedSet<'k> {
