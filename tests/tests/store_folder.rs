@@ -3,6 +3,7 @@
 use kvorum_core::base::checksum;
 use kvorum_core::lsm::{Batch, BlockCache, Db, Lookup, Options};
 use kvorum_core::storage::{FileStorage, FolderLock, LockError};
+use std::assert_matches;
 use std::path::Path;
 use std::process::Command;
 
@@ -95,7 +96,7 @@ fn a_folder_that_javascript_has_open_is_refused() {
     let mut said = [0; 4];
     std::io::Read::read_exact(child.stdout.as_mut().expect("it has a stdout"), &mut said).unwrap();
     let refused = FolderLock::hold(folder.path());
-    assert!(matches!(refused, Err(LockError::Held(process)) if process == child.id().to_string()));
+    assert_matches!(refused, Err(LockError::Held(process)) if process == child.id().to_string());
     child.kill().unwrap();
     child.wait().unwrap();
     FolderLock::hold(folder.path()).expect("the kernel has freed it");

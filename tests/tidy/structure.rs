@@ -4,6 +4,7 @@
 //! The checks read text that rustfmt has formatted. They follow no re-export and expand no macro.
 
 use super::{code_lines, fail, files, is_test_file, read};
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The folders whose files and subfolders import each other in one direction.
@@ -465,7 +466,7 @@ fn layer_problems_with(file: &str, text: &str) -> Vec<String> {
 
 #[track_caller]
 pub fn assert_one_problem(problems: &[String], words: &str) {
-    assert!(matches!(problems, [problem] if problem.contains(words)), "expected `{words}` in {problems:?}");
+    assert_matches!(problems, [problem] if problem.contains(words), "expected `{words}` in {problems:?}");
 }
 
 #[test]

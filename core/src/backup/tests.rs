@@ -7,6 +7,7 @@ use crate::ring::{Keyspace, Member, Mode, PartitionState, Topology};
 use crate::version::{Actor, Body, Cell, Dot, Hlc, Sibling, Stamp};
 use alloc::{string::String, string::ToString, vec, vec::Vec};
 use bytes::Bytes;
+use core::assert_matches;
 
 /// Five members, named by their numbers. The first three own the only partition.
 fn topology() -> Topology {
@@ -164,7 +165,7 @@ fn a_tombstone_counts_although_it_is_on_a_later_page_of_its_member() {
 #[test]
 fn it_waits_half_a_minute_for_members_that_fail_after_the_beginning() {
     let (_, end, now) = scripted(|_, _| Page { since: Epoch(0), ..holding(None) }).back_up();
-    assert!(matches!(end, Err(Failure::Unavailable(_))));
+    assert_matches!(end, Err(Failure::Unavailable(_)));
     assert_eq!(now.as_millis() / 1_000, 30);
 }
 
@@ -177,7 +178,7 @@ fn a_page_that_was_cut_off_is_not_taken_for_a_shorter_one() {
     let copies = vec![(BackupKey::default(), milk()); 2];
     let page = Page { copies: copies.clone(), ..holding(None) };
     let bytes = Bytes::from(Answer::encode(&Ok(Answer::Page(page))));
-    assert!(matches!(Answer::decode(&page_query(), &bytes), Ok(Answer::Page(page)) if page.copies == copies));
+    assert_matches!(Answer::decode(&page_query(), &bytes), Ok(Answer::Page(page)) if page.copies == copies);
     assert!((0..bytes.len()).all(|length| Answer::decode(&page_query(), &bytes.slice(..length)).is_err()));
 }
 

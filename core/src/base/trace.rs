@@ -337,6 +337,7 @@ impl TraceHash {
 mod tests {
     use super::*;
     use alloc::{format, string::String, vec};
+    use core::assert_matches;
 
     const GOLDEN: &str = include_str!("../../../tests/data/trace.txt");
 
@@ -397,8 +398,7 @@ mod tests {
             }
             let words = trace.take();
             let read: Vec<_> = records(&words).collect();
-            assert!(
-                matches!(&read[..], [one] if one.kind == *kind && one.node == 5 && one.time == time),
+            assert_matches!(&read[..], [one] if one.kind == *kind && one.node == 5 && one.time == time,
                 "{kind:?}"
             );
             let words: Vec<String> = words.iter().map(|word| format!("{word:08x}")).collect();

@@ -7,6 +7,7 @@ use alloc::{
     vec::Vec,
 };
 use bytes::Bytes;
+use core::fmt::NumBuffer;
 
 /// In an answer of this size, values are not copied. For a smaller one a copy costs less than more writes to the socket.
 const SHARING_ANSWER_BYTES: usize = 1 << 20;
@@ -133,10 +134,7 @@ impl<'a> Replies<'a> {
     #[inline]
     pub fn integer(&mut self, value: i64) {
         self.out.push(b':');
-        if value < 0 {
-            self.out.push(b'-');
-        }
-        push_decimal(self.out, value.unsigned_abs());
+        self.out.extend_from_slice(value.format_into(&mut NumBuffer::new()).as_bytes());
         self.out.extend_from_slice(b"\r\n");
     }
     /// Bytes.
@@ -153,7 +151,7 @@ impl<'a> Replies<'a> {
         match &mut self.values {
             Some(values) if value.len() >= SHARED_VALUE_BYTES => {
                 self.out.push(b'$');
-                push_decimal(self.out, value.len() as u64);
+                self.out.extend_from_slice(value.len().format_into(&mut NumBuffer::new()).as_bytes());
                 self.out.extend_from_slice(b"\r\n");
                 values.push((self.out.len(), value.clone()));
                 self.out.extend_from_slice(b"\r\n");
@@ -238,7 +236,7 @@ impl<'a> Replies<'a> {
             100..1_000 => self.out.extend_from_slice(&[kind, digit(100), digit(10), digit(1), b'\r', b'\n']),
             _ => {
                 self.out.push(kind);
-                push_decimal(self.out, count as u64);
+                self.out.extend_from_slice(count.format_into(&mut NumBuffer::new()).as_bytes());
                 self.out.extend_from_slice(b"\r\n");
             }
         }
@@ -260,21 +258,6 @@ pub fn double_text(number: f64) -> String {
         return number.to_string();
     }
     format!("{mantissa}e{}{}", if exponent < 0 { '-' } else { '+' }, exponent.abs())
-}
-
-#[inline]
-fn push_decimal(out: &mut Vec<u8>, mut value: u64) {
-    let mut digits = [0u8; 20];
-    let mut at = digits.len();
-    loop {
-        at -= 1;
-        digits[at] = b'0' + (value % 10) as u8;
-        value /= 10;
-        if value == 0 {
-            break;
-        }
-    }
-    out.extend_from_slice(&digits[at..]);
 }
 
 #[cfg(test)]

@@ -290,6 +290,7 @@ mod tests {
     use super::*;
     use crate::base::Random;
     use crate::storage::{CrashStyle, MemoryDisk};
+    use core::assert_matches;
 
     fn open(disk: &mut MemoryDisk) -> KeptFiles {
         let mut files = KeptFiles::read(disk, Kept::default(), 0).unwrap();
@@ -354,9 +355,9 @@ mod tests {
             disk.rot(file_of(0, copy), 21, 1);
             assert_eq!(open(&mut disk.clone()).content()[0].as_deref(), Some(&b"newer"[..]));
             disk.rot(file_of(0, 1 - copy), 21, 1);
-            assert!(matches!(KeptFiles::read(&disk, Kept::default(), 0), Err(Error::Corruption { .. })));
+            assert_matches!(KeptFiles::read(&disk, Kept::default(), 0), Err(Error::Corruption { .. }));
         }
         (0..2).for_each(|copy| disk.remove(file_of(0, copy)).unwrap());
-        assert!(matches!(KeptFiles::read(&disk, Kept::default(), 1), Err(Error::Corruption { .. })));
+        assert_matches!(KeptFiles::read(&disk, Kept::default(), 1), Err(Error::Corruption { .. }));
     }
 }

@@ -189,6 +189,7 @@ impl Hello {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use core::assert_matches;
 
     #[test]
     fn peers_use_the_newest_protocol_that_both_know() {
@@ -215,7 +216,7 @@ mod tests {
         assert_eq!(Hello::decode(frame.payload).unwrap(), hello);
         assert_eq!(split_frame(&bytes[..bytes.len() - 1]), Ok(None));
         bytes[20] ^= 1;
-        assert!(matches!(split_frame(&bytes), Err(FrameError::Checksum { .. })));
-        assert!(matches!(split_frame(b"GET / HTTP/1.1\r\n"), Err(FrameError::Length(_))));
+        assert_matches!(split_frame(&bytes), Err(FrameError::Checksum { .. }));
+        assert_matches!(split_frame(b"GET / HTTP/1.1\r\n"), Err(FrameError::Length(_)));
     }
 }

@@ -103,14 +103,14 @@ impl Drop for FolderLock {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use core::assert_matches;
 
     #[test]
     fn one_holds_a_folder_until_it_is_gone() {
         let folder = std::env::temp_dir().join(format!("kvorum-lock-{}", process::id()));
         fs::create_dir_all(&folder).unwrap();
         let held = FolderLock::hold(&folder).unwrap();
-        assert!(
-            matches!(FolderLock::hold(&folder), Err(LockError::Held(pid)) if pid == format!("{}", process::id()))
+        assert_matches!(FolderLock::hold(&folder), Err(LockError::Held(pid)) if pid == format!("{}", process::id())
         );
         // As a process leaves it that is killed: the name stays, and nobody listens.
         fs::rename(&held.path, folder.join("lock-1-dead")).unwrap();

@@ -199,6 +199,7 @@ pub fn unknown_variables(server: &Command, names: impl Iterator<Item = String>) 
 mod tests {
     use super::*;
     use clap::CommandFactory;
+    use std::assert_matches;
 
     #[derive(Debug, clap::Parser)]
     struct Line {
@@ -239,7 +240,7 @@ mod tests {
         );
         assert_eq!(settings.origins["name"], Origin::Flag);
         assert_eq!(settings.origins["data"].to_string(), "KVORUM_DATA");
-        assert!(matches!(settings.origins["max-connections"], Origin::File(_)));
+        assert_matches!(settings.origins["max-connections"], Origin::File(_));
     }
 
     #[test]

@@ -185,6 +185,7 @@ mod tests {
     use crate::shared::access::Access;
     use kvorum_core::base::{Epoch, MemberId};
     use kvorum_core::message::{Header, Protocols};
+    use std::assert_matches;
     use std::sync::Arc;
 
     fn access(password: &str) -> Access {
@@ -270,7 +271,7 @@ mod tests {
         let stranger = hello("new", 5, 0);
         for message in [welcome.clone(), topology, said(101, Word::Fetch { have: Epoch(0) })] {
             let step = Gate::default().on_message(&message, &stranger, &me, &view);
-            assert!(matches!(step, Step::Ask(_)), "{message:?}");
+            assert_matches!(step, Step::Ask(_), "{message:?}");
             assert_eq!(censor(message, &stranger, &me, &view), None);
         }
         assert_eq!(censor(welcome.clone(), &hello("b", 101, 0), &me, &view), Some(welcome.clone()));

@@ -11,6 +11,7 @@ use kvorum_tests::problems::wait_logged;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::{until, until_true};
 use kvorum_tests::{http, say};
+use std::assert_matches;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
@@ -174,14 +175,12 @@ fn a_client_that_never_reads_costs_bounded_memory_and_nobody_else() {
         let asked = b"GET big\r\n".repeat(5_000);
         match client.send_raw(&asked) {
             Ok(()) => {}
-            Err(error) => assert!(
-                matches!(
-                    error.kind(),
-                    ErrorKind::WouldBlock
-                        | ErrorKind::TimedOut
-                        | ErrorKind::ConnectionReset
-                        | ErrorKind::BrokenPipe
-                ),
+            Err(error) => assert_matches!(
+                error.kind(),
+                ErrorKind::WouldBlock
+                    | ErrorKind::TimedOut
+                    | ErrorKind::ConnectionReset
+                    | ErrorKind::BrokenPipe,
                 "{error}"
             ),
         }

@@ -6,6 +6,7 @@ use kvorum_tests::problems::wait_logged;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::{until_true, until_zero};
 use kvorum_tests::{http, say, short_or_long};
+use std::assert_matches;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
@@ -32,7 +33,7 @@ fn set(client: &mut Client, key: &str, value: &[u8]) {
 
 /// Without `assert_eq!`, which would print megabytes.
 fn assert_is(reply: &Reply, value: &[u8]) {
-    assert!(matches!(reply, Reply::Bulk(bytes) if bytes == value), "another value: {}", reply.error());
+    assert_matches!(reply, Reply::Bulk(bytes) if bytes == value, "another value: {}", reply.error());
 }
 
 fn assert_all_are(reply: &Reply, count: usize, value: &[u8]) {

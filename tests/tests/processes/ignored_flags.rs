@@ -6,6 +6,7 @@ use kvorum_tests::node::Node;
 use kvorum_tests::problems::{wait_logged, wait_no_problems, wait_problem};
 use kvorum_tests::programs::root;
 use rustix::process::Signal;
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::fs;
 
@@ -105,7 +106,7 @@ fn a_joiner_with_another_mode_has_a_problem_until_its_file_is_corrected() {
     wait_no_problems(&cluster[1]);
     let mut waiting = take_warnings(&mut cluster[1]);
     waiting.retain(|warning| warning.ends_with("until the node restarts"));
-    assert!(matches!(&waiting[..], [only] if only.starts_with("--disk-max 1G")), "{waiting:?}");
+    assert_matches!(&waiting[..], [only] if only.starts_with("--disk-max 1G"), "{waiting:?}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http::{self, Message, WebSocket};
 use kvorum_tests::node::{Node, PATIENCE};
 use kvorum_tests::wait::until;
+use std::assert_matches;
 
 /// Waits until `/metrics` has this line.
 fn wait_metric(node: &Node, line: &str) {
@@ -95,7 +96,7 @@ fn events_flow_while_somebody_listens() {
     let node = &cluster[0];
     let mut socket = WebSocket::open(node.admin, "/events", None).unwrap();
     let first = socket.receive().unwrap();
-    assert!(matches!(&first, Message::Text(snapshot) if snapshot.contains("topology")), "{first:?}");
+    assert_matches!(&first, Message::Text(snapshot) if snapshot.contains("topology"), "{first:?}");
     assert_eq!(node.client().ask_inline("SET seen-key v"), "+OK");
     let (body, _) = until(PATIENCE, "an event names the key", || match socket.receive().unwrap() {
         Message::Binary(body) if body.windows(8).any(|bytes| bytes == b"seen-key") => Ok(body),

@@ -9,6 +9,7 @@ use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use rustix::process::Signal;
+use std::assert_matches;
 
 fn subscriber(node: &Node, command: &str) -> Client {
     let mut client = node.client();
@@ -32,8 +33,7 @@ fn publish(client: &mut Client, numbers: std::ops::Range<u32>, bytes: usize) {
 fn receive(subscriber: &mut Client, count: u32) -> u32 {
     let mut is_next = |number: &u32| match subscriber.receive() {
         Ok(message) => {
-            assert!(
-                matches!(&message.items()[2], Reply::Bulk(payload) if payload.starts_with(&number.to_le_bytes())),
+            assert_matches!(&message.items()[2], Reply::Bulk(payload) if payload.starts_with(&number.to_le_bytes()),
                 "{number} is missing"
             );
             true

@@ -4,6 +4,7 @@ use super::world::{Stop, World};
 use crate::base::{Epoch, KeyspaceId};
 use crate::control::KeyspaceRequest;
 use crate::ring::{Keyspace, ShardingRequest, Stage, StopReason, Transition};
+use core::assert_matches;
 
 const KEYSPACE: KeyspaceId = KeyspaceId(2);
 
@@ -51,7 +52,7 @@ fn a_switch_counts_only_in_its_own_pause_and_cannot_be_undone() {
     let (mut world, attempt) = copying(2);
     let first = pause(&mut world, attempt);
     world.run(3_000);
-    assert!(matches!(ask(&mut world, Transition::Switch(first)), Some(Stage::Copying(_))));
+    assert_matches!(ask(&mut world, Transition::Switch(first)), Some(Stage::Copying(_)));
     let second = pause(&mut world, attempt);
     assert_eq!(ask(&mut world, Transition::Switch(first)).and_then(Stage::pause), Some(second));
     assert_eq!(ask(&mut world, Transition::Switch(second)), None);

@@ -7,6 +7,7 @@ use crate::message::{DataMessage, JournalMessage as Message};
 use crate::sim::audit_script;
 use crate::value::{Call, Item, Response};
 use alloc::vec::Vec;
+use core::assert_matches;
 
 pub(super) fn call(line: &str) -> Op {
     let (name, words) = line.split_once(' ').unwrap();
@@ -71,8 +72,9 @@ fn a_batch_of_reads_ends_where_its_room_does() {
             };
         assert_eq!(replies(["get k"; 4], 1_500).len(), 2);
         let replies = replies(["strlen k", "get k", "strlen k", "strlen k"], 500);
-        assert!(
-            matches!(replies[..], [Reply::Ran(_), Reply::Refused(Refusal::AnswerTooLarge(_))]),
+        assert_matches!(
+            replies[..],
+            [Reply::Ran(_), Reply::Refused(Refusal::AnswerTooLarge(_))],
             "{replies:?}"
         );
     }
@@ -90,8 +92,7 @@ fn a_read_that_has_waited_behind_others_is_answered_also_if_it_needs_a_step() {
     let last = Op::batch(["lrange list 0 9", "exists {list}lease"].map(call), 1 << 20).unwrap();
     let (reply, time_ms) = ask(&mut world, 0, last);
     assert!(time_ms > 100, "it has waited only {time_ms} ms");
-    assert!(
-        matches!(&reply, Reply::Batch(all) if all[1].response() == Some(&Response::Integer(0))),
+    assert_matches!(&reply, Reply::Batch(all) if all[1].response() == Some(&Response::Integer(0)),
         "{reply:?}"
     );
     assert!((0..3).map(|member| world.context(member).counters.steps).sum::<u64>() > steps_before);
@@ -123,7 +124,7 @@ fn large_reads_between_writes_share_a_step_and_only_they_fail_if_its_answer_is_l
     assert_eq!(replies.len(), 9);
     for (count, three) in (4..).zip(replies.chunks(3)) {
         assert_eq!(three[0].response(), Some(&Response::Integer(100_000)));
-        assert!(matches!(three[1], Reply::Refused(Refusal::TryAgain(_))));
+        assert_matches!(three[1], Reply::Refused(Refusal::TryAgain(_)));
         assert_eq!(three[2].response(), Some(&Response::Integer(count)));
     }
 }

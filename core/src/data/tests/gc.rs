@@ -11,6 +11,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::assert_matches;
 
 fn key(number: u64) -> Bytes {
     Bytes::from(alloc::format!("k{number}"))
@@ -53,7 +54,7 @@ fn a_member_alone_keeps_only_what_lives() {
         assert!(alone.shard.held().eq(audit.roots), "seed {seed}: the trees are those of what is left");
         for key in living.into_keys() {
             let asked = alone.ask(get(key, None));
-            assert!(matches!(alone.reply(asked), Some(Reply::Read(read)) if read.cell.is_some()));
+            assert_matches!(alone.reply(asked), Some(Reply::Read(read)) if read.cell.is_some());
         }
     }
 }
@@ -288,12 +289,12 @@ fn ask_across_a_collection(op: fn(PartitionId) -> Op) -> Reply {
 #[test]
 fn a_get_that_waits_through_a_collection_returns_no_deleted_value() {
     let reply = ask_across_a_collection(|_| get(Bytes::from_static(b"milk"), None));
-    assert!(matches!(&reply, Reply::Read(read) if read.cell.is_none()), "{reply:?}");
+    assert_matches!(&reply, Reply::Read(read) if read.cell.is_none(), "{reply:?}");
 }
 
 #[test]
 fn a_scan_that_waits_through_a_collection_lists_no_deleted_key() {
     let scan = |partition| Op::Scan { partition, from_hash: 0, limit: 100, with_expired: false };
     let reply = ask_across_a_collection(scan);
-    assert!(matches!(&reply, Reply::Page(page) if page.entries.is_empty()), "{reply:?}");
+    assert_matches!(&reply, Reply::Page(page) if page.entries.is_empty(), "{reply:?}");
 }

@@ -6,6 +6,7 @@ use crate::base::{KeyspaceId, MemberId, Micros};
 use crate::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
 use crate::message::ReadAnswer;
 use bytes::Bytes;
+use core::assert_matches;
 
 #[test]
 fn nothing_is_there_by_the_word_of_r_owners_only() {
@@ -15,7 +16,7 @@ fn nothing_is_there_by_the_word_of_r_owners_only() {
     let id = node.ask(get(node.key(), None));
     assert_eq!(node.sent.len(), 1, "one beside this node");
     node.answer(absent());
-    assert!(matches!(node.reply(id), Some(Reply::Read(read)) if read.cell.is_none()));
+    assert_matches!(node.reply(id), Some(Reply::Read(read)) if read.cell.is_none());
     // Two are away: who stands in for them cannot know.
     let mut node = Alone::new(5, &[1, 2]);
     let id = node.ask(get(node.key(), None));
@@ -24,10 +25,10 @@ fn nothing_is_there_by_the_word_of_r_owners_only() {
     let expire = Op::Expire { key: node.key(), expiry: Expiry::Never, when: ExpireWhen::Always };
     let id = node.ask(expire);
     node.answer(absent());
-    assert!(matches!(node.reply(id), Some(Reply::Refused(Refusal::ClusterDown { .. }))));
+    assert_matches!(node.reply(id), Some(Reply::Refused(Refusal::ClusterDown { .. })));
     // Who accepts less says so.
     let id = node.ask(get(node.key(), Some(1)));
-    assert!(matches!(node.reply(id), Some(Reply::Read(read)) if read.cell.is_none()));
+    assert_matches!(node.reply(id), Some(Reply::Read(read)) if read.cell.is_none());
 }
 
 #[test]

@@ -5,6 +5,7 @@ use crate::base::Micros;
 use crate::data::{Expiry, Op, Reply};
 use alloc::{format, vec::Vec};
 use bytes::Bytes;
+use core::assert_matches;
 
 /// Writes 500 keys at once and then reads them, at a rate at which messages queue up for longer than any first timeout.
 fn assert_a_burst_is_answered(mut world: World) {
@@ -18,7 +19,7 @@ fn assert_a_burst_is_answered(mut world: World) {
                 world.run(10);
             }
             let reply = world.reply(request);
-            assert!(matches!(reply, Some(Reply::Written(_) | Reply::Read(_))), "{reply:?}");
+            assert_matches!(reply, Some(Reply::Written(_) | Reply::Read(_)), "{reply:?}");
         }
     }
 }

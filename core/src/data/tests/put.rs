@@ -8,6 +8,7 @@ use crate::message::{DataMessage, Forward, ForwardAnswer, ReadAnswer, Reason, Re
 use crate::version::{Cell, ExpiryMark, Hlc, Resolve, Stamp, VersionVector};
 use alloc::vec;
 use bytes::Bytes;
+use core::assert_matches;
 
 #[test]
 fn a_late_answer_votes_for_nobody() {
@@ -17,7 +18,7 @@ fn a_late_answer_votes_for_nobody() {
     let put = Op::Put { key: key.clone(), value: key, context: None, expiry: Expiry::Never, w: None };
     let first = world.ask(0, 0, put);
     world.run(2_000);
-    assert!(matches!(world.reply(first), Some(Reply::Refused(Refusal::InDoubt { acks: 1, needed: 2 }))));
+    assert_matches!(world.reply(first), Some(Reply::Refused(Refusal::InDoubt { acks: 1, needed: 2 })));
     // Answers to the first put come while the second one waits for its own.
     let second = Op::Delete { key: Bytes::from_static(b"milk"), context: None, w: Some(3) };
     let second = world.ask(0, 0, second);
@@ -51,8 +52,8 @@ fn a_forwarded_put_that_is_stamped_again_replaces_no_later_write() {
     world.run(100);
     world.held_back.retain(is_answer);
     let answers: vec::Vec<_> = world.held_back.iter().map(|sent| &sent.message).collect();
-    assert!(matches!(answers[0], DataMessage::ForwardAnswer { answer: ForwardAnswer::Behind(_), .. }));
-    assert!(matches!(answers[1], DataMessage::ForwardAnswer { answer: ForwardAnswer::Done { .. }, .. }));
+    assert_matches!(answers[0], DataMessage::ForwardAnswer { answer: ForwardAnswer::Behind(_), .. });
+    assert_matches!(answers[1], DataMessage::ForwardAnswer { answer: ForwardAnswer::Done { .. }, .. });
     // Both answers arrive, and the copy with the new stamp is slow on its way to owner 0.
     world.let_go();
     world.holds_back = |sent| !is_answer(sent) && [sent.from, sent.to].contains(&MemberId(0));
@@ -131,7 +132,7 @@ fn a_put_that_was_handed_over_is_not_for_a_client_that_has_gone() {
     assert!(node.reply(id).is_none() && node.sent.len() == 1, "handed over anew, above what won");
     node.tell(Input::HungUp { first: id, last: id });
     node.answer(outrun_there(newer + 50));
-    assert!(matches!(node.reply(id), Some(Reply::Refused(Refusal::InDoubt { .. }))), "{:?}", node.reply(id));
+    assert_matches!(node.reply(id), Some(Reply::Refused(Refusal::InDoubt { .. })), "{:?}", node.reply(id));
     assert!(node.sent.is_empty(), "{:?}", node.sent);
 }
 
@@ -144,7 +145,7 @@ fn a_put_whose_client_has_gone_does_not_cover_a_newer_sibling_that_its_read_find
     node.tell(Input::HungUp { first: id, last: id });
     let newer = cell_at(Hlc::from_millis(node.now.wall.as_millis() + 50).0, Some(b"new"));
     node.answer(read(|_| Some(ReadAnswer::Cell(newer.clone()))));
-    assert!(matches!(node.reply(id), Some(Reply::Refused(Refusal::TryAgain(_)))), "{:?}", node.reply(id));
+    assert_matches!(node.reply(id), Some(Reply::Refused(Refusal::TryAgain(_))), "{:?}", node.reply(id));
     assert!(!node.sent.iter().any(|(.., message)| matches!(message, DataMessage::Forward(_))));
 }
 
@@ -156,7 +157,7 @@ fn a_node_votes_for_its_own_put_once_its_disk_has_it() {
     node.answer(write(|member| (member == MemberId(1)).then_some(WriteAnswer::Held)));
     assert_eq!(node.reply(id), None, "member 1 alone is no quorum");
     node.disk_goes_on();
-    assert!(matches!(node.reply(id), Some(Reply::Written(WriteReply { acks: 2, .. }))));
+    assert_matches!(node.reply(id), Some(Reply::Written(WriteReply { acks: 2, .. })));
 }
 
 #[test]
@@ -177,7 +178,7 @@ fn somebody_stands_in_for_an_owner_that_cannot_store() {
     node.answer(write(|_| Some(WriteAnswer::Refused(RefusedWhy::Storage))));
     node.answer(write(|member| (member == MemberId(3)).then_some(WriteAnswer::Held)));
     let reply = node.reply(id);
-    assert!(matches!(reply, Some(Reply::Written(WriteReply { acks: 2, hinted: 1, .. }))), "{reply:?}");
+    assert_matches!(reply, Some(Reply::Written(WriteReply { acks: 2, hinted: 1, .. })), "{reply:?}");
 }
 
 #[test]

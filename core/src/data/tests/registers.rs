@@ -7,6 +7,7 @@ use crate::message::{DataMessage, JournalMessage as Message};
 use crate::storage::Space;
 use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
+use core::assert_matches;
 
 fn ask(world: &mut World, at: u16, op: Op) -> Reply {
     let request = world.ask(at, 0, op);
@@ -28,7 +29,7 @@ fn the_import_takes_the_newest_register_of_a_majority_and_then_the_registers_go(
     // The later proposer has missed a change and a deletion.
     world.store_register(&owners[1..], &keys[0], 2, Some("new"));
     world.store_register(&owners[1..], &keys[1], 2, None);
-    assert!(matches!(ask(&mut world, owners[0], get(&keys[0])), Reply::Refused(Refusal::TryAgain(_))));
+    assert_matches!(ask(&mut world, owners[0], get(&keys[0])), Reply::Refused(Refusal::TryAgain(_)));
 
     world.set_up(owners[2], false);
     world.set_journals(true);
@@ -82,14 +83,13 @@ fn an_import_without_room_says_so_and_goes_on_when_there_is_some() {
         world.run(5_000); // The voters are asked again only rarely by now.
         for op in [get("k"), Op::Delete { key: "k".into(), context: None, w: None }] {
             let reply = ask(&mut world, count - 1, op);
-            assert!(
-                matches!(&reply, Reply::Refused(Refusal::Storage(why)) if why.contains("needs room")),
+            assert_matches!(&reply, Reply::Refused(Refusal::Storage(why)) if why.contains("needs room"),
                 "{reply:?}"
             );
         }
         leave(&mut world, 900 << 20);
         world.run(5_000);
-        assert!(matches!(ask(&mut world, 0, get("k")), Reply::Read(read) if read.cell.is_some()));
+        assert_matches!(ask(&mut world, 0, get("k")), Reply::Read(read) if read.cell.is_some());
     }
 }
 

@@ -8,6 +8,7 @@ use crate::message::{DataMessage, Listing, Reason, Scan, ScannedKey};
 use crate::version::{Hlc, Stamp};
 use alloc::{string::String, vec, vec::Vec};
 use bytes::Bytes;
+use core::assert_matches;
 
 #[test]
 fn a_list_of_keys_has_the_word_of_r_owners() {
@@ -34,7 +35,7 @@ fn a_list_of_keys_has_the_word_of_r_owners() {
     node.answer(page);
     node.wait(Micros::from_millis(300));
     node.answer(page);
-    assert!(matches!(node.reply(id), Some(Reply::Page(page)) if page.entries.len() == 1));
+    assert_matches!(node.reply(id), Some(Reply::Page(page)) if page.entries.len() == 1);
     // All are silent.
     let id = node.ask(scan());
     node.wait(TIME);

@@ -6,6 +6,7 @@ use crate::data::client::{MAY_BE_OLD, WAITED_MAX};
 use crate::data::{Expiry, Op, Presence, Reply, Request, Since};
 use crate::value::Call;
 use bytes::Bytes;
+use core::assert_matches;
 
 const KEY: Bytes = Bytes::from_static(b"k");
 
@@ -24,9 +25,9 @@ fn a_request_for_an_available_key_counts_the_answers_that_come_right_after_a_sta
     for (member_count, n) in [(1, 1), (3, 3)] {
         let mut world = World::new(member_count, n);
         let written = reply_after_stall(&mut world, 0, put());
-        assert!(matches!(written, Reply::Written(_)), "{written:?}");
+        assert_matches!(written, Reply::Written(_), "{written:?}");
         let read = reply_after_stall(&mut world, 0, Op::Get { key: KEY, r: None });
-        assert!(matches!(&read, Reply::Read(read) if read.cell.is_some()), "{read:?}");
+        assert_matches!(&read, Reply::Read(read) if read.cell.is_some(), "{read:?}");
     }
 }
 
@@ -36,7 +37,7 @@ fn a_write_of_an_available_key_gets_only_a_moment_after_a_stall() {
     world.holds_back = |_| true;
     let request = world.ask_and_stall(0, put(), 3 * PATIENCE.as_millis());
     world.run(250);
-    assert!(matches!(world.reply(request), Some(Reply::Refused(why)) if why.is_in_doubt()));
+    assert_matches!(world.reply(request), Some(Reply::Refused(why)) if why.is_in_doubt());
 }
 
 #[test]

@@ -9,6 +9,7 @@ use crate::value::{Call, Command, Response, Transaction};
 use alloc::format;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::assert_matches;
 
 /// How long a lock is taken for.
 const LOCK_MS: u64 = 1_000;
@@ -132,13 +133,15 @@ fn what_is_said_to_be_not_done_is_not_done_later() {
     world.set_up(owner, false);
     let patience = PATIENCE.as_millis();
     world.run(patience - 150);
-    assert!(
-        matches!(world.reply(lost), Some(Reply::Refused(Refusal::InDoubt { .. }))),
+    assert_matches!(
+        world.reply(lost),
+        Some(Reply::Refused(Refusal::InDoubt { .. })),
         "{:?}",
         world.reply(lost)
     );
-    assert!(
-        matches!(world.reply(late), Some(Reply::Refused(Refusal::NoQuorum { .. }))),
+    assert_matches!(
+        world.reply(late),
+        Some(Reply::Refused(Refusal::NoQuorum { .. })),
         "{:?}",
         world.reply(late)
     );
@@ -160,13 +163,15 @@ fn a_read_without_a_majority_is_not_done() {
     let read = world.ask(0, 0, Op::Get { key: Bytes::from_static(b"k"), r: None });
     let count = world.ask(0, 0, call("incr", &[b"n"]));
     world.run(1_500);
-    assert!(
-        matches!(world.reply(read), Some(Reply::Refused(Refusal::NoQuorum { .. }))),
+    assert_matches!(
+        world.reply(read),
+        Some(Reply::Refused(Refusal::NoQuorum { .. })),
         "{:?}",
         world.reply(read)
     );
-    assert!(
-        matches!(world.reply(count), Some(Reply::Refused(Refusal::InDoubt { .. }))),
+    assert_matches!(
+        world.reply(count),
+        Some(Reply::Refused(Refusal::InDoubt { .. })),
         "{:?}",
         world.reply(count)
     );
@@ -189,8 +194,7 @@ fn a_step_that_only_one_owner_can_accept_holds_up_no_read() {
     let reads = [0, 1, 2].map(|at| world.ask(at, 0, Op::Get { key: Bytes::from_static(b"hits"), r: None }));
     world.run(100);
     for read in reads {
-        assert!(
-            matches!(world.reply(read), Some(Reply::Read(read)) if read.cell.is_none()),
+        assert_matches!(world.reply(read), Some(Reply::Read(read)) if read.cell.is_none(),
             "{:?}",
             world.reply(read)
         );
@@ -311,8 +315,7 @@ fn a_command_of_a_later_version_is_refused_and_its_transaction_does_nothing() {
         let request = world.ask(at, 0, Op::Run(both.into()));
         world.run(10);
         let reply = world.reply(request);
-        assert!(
-            matches!(reply, Some(Reply::Refused(Refusal::TryAgain(why))) if why.contains("upgrade")),
+        assert_matches!(reply, Some(Reply::Refused(Refusal::TryAgain(why))) if why.contains("upgrade"),
             "{reply:?}"
         );
         assert_eq!(run(&mut world, at, call("incr", &[b"n"])), Response::Integer(i64::from(at) + 1));
@@ -331,10 +334,9 @@ fn without_a_majority_of_clocks_that_agree_no_key_gets_an_end_and_all_else_goes_
     let mut world = World::strong(2, 2);
     world.set_ahead(1, Micros::from_secs(7_200));
     for at in 0..2 {
-        assert!(
-            matches!(set_for(&mut world, at, "k", 1_000), Reply::Refused(Refusal::ClocksDisagree(names)) if names == "n0 and n1")
+        assert_matches!(set_for(&mut world, at, "k", 1_000), Reply::Refused(Refusal::ClocksDisagree(names)) if names == "n0 and n1"
         );
-        assert!(matches!(world.put(at, 0, "k"), Reply::Written(_)));
+        assert_matches!(world.put(at, 0, "k"), Reply::Written(_));
     }
     world.set_ahead(1, Micros::from_secs(5));
     assert_eq!(set_for(&mut world, 1, "k", 1_000).response(), Some(&Response::Ok));
@@ -388,7 +390,7 @@ fn an_owner_keeps_a_synced_journal_that_the_others_do_not_continue() {
     let (mut world, id, owners) = forked(Durability::Always);
     assert_eq!(world.context(owners[2]).counters.journal_copies, 0);
     assert!(world.context(owners[2]).status.is_forked(id.partition));
-    assert!(matches!(world.put(owners[2], 0, "{t}later"), Reply::Refused(Refusal::LossNotAccepted)));
+    assert_matches!(world.put(owners[2], 0, "{t}later"), Reply::Refused(Refusal::LossNotAccepted));
 }
 
 /// With a weaker durability, a power cut can take a decided step from a majority.
@@ -403,8 +405,7 @@ fn an_owner_whose_history_has_lost_is_copied_anew() {
     for (key, is_there) in [("{t}both", true), ("{t}lost", false), ("{t}new", true)] {
         let read = world.ask(owners[2], 0, Op::Get { key: key.into(), r: None });
         world.run(10);
-        assert!(
-            matches!(world.reply(read), Some(Reply::Read(read)) if read.cell.is_some() == is_there),
+        assert_matches!(world.reply(read), Some(Reply::Read(read)) if read.cell.is_some() == is_there,
             "{key}"
         );
     }
@@ -496,7 +497,7 @@ fn a_sole_owner_keeps_its_ballot_but_none_under_which_another_node_has_voted() {
     let mut world = World::strong(2, 1);
     let (partition, owners) = world.place("k");
     let write = |world: &mut World| {
-        assert!(matches!(world.put(owners[0], 0, "k"), Reply::Written(_)));
+        assert_matches!(world.put(owners[0], 0, "k"), Reply::Written(_));
         world
             .context(owners[0])
             .store

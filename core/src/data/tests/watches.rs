@@ -8,6 +8,7 @@ use crate::data::{Op, Reply};
 use crate::message::{DataMessage, JournalMessage as Message};
 use crate::value::{Item, Response, Watch};
 use alloc::{format, vec::Vec};
+use core::assert_matches;
 
 /// A batch of transactions, which are separated by commas.
 fn batch(lines: &str) -> Op {
@@ -31,7 +32,7 @@ fn guarded(watch: Watch) -> Op {
 }
 
 fn is_done(reply: &Reply) -> bool {
-    assert!(matches!(reply, Reply::Ran(_) | Reply::Changed), "{reply:?}");
+    assert_matches!(reply, Reply::Ran(_) | Reply::Changed, "{reply:?}");
     *reply != Reply::Changed
 }
 
@@ -115,7 +116,7 @@ fn watch_of_hidden_key(count: u8, lines: &str) -> (World, Watch) {
     ask(&mut world, owners[0], Op::Run(transaction(lines).into()));
     owners.iter().take(2).for_each(|owner| world.set_ahead(*owner, Micros::from_secs(15)));
     let watches = watches_in(&ask(&mut world, owners[0], call(".version k")).0);
-    assert!(matches!(watches[..], [Watch::Expired(_)]), "{watches:?}");
+    assert_matches!(watches[..], [Watch::Expired(_)], "{watches:?}");
     (world, watches[0])
 }
 

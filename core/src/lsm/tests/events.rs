@@ -1,6 +1,7 @@
 //! The events that an engine reports.
 
 use super::*;
+use core::assert_matches;
 
 fn put(rig: &mut Rig<MemoryDisk>, key: &str) {
     let mut batch = Batch::new();
@@ -23,7 +24,7 @@ fn an_engine_tells_what_it_did_only_to_who_listens() {
     rig.sync_log();
     assert_eq!(rig.db.take_events(), [Event::Synced(Ticket(3))]);
     rig.db.freeze();
-    assert!(matches!(rig.db.take_events()[..], [Event::Frozen { bytes: 200.. }]));
+    assert_matches!(rig.db.take_events()[..], [Event::Frozen { bytes: 200.. }]);
     rig.work();
     let [Event::Flushed { table, entries: 2, bytes: 1.. }] = rig.db.take_events()[..] else {
         panic!("a flush")

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::storage::{FileId, FileKind, StorageErrorKind};
+use core::assert_matches;
 
 /// A small store with tables in several levels, several log segments and something in the last one.
 fn small_store() -> (MemoryDisk, History) {
@@ -298,7 +299,7 @@ fn a_lost_current_is_damage_and_not_a_new_store() {
     let current = FileId { kind: FileKind::Current, number: 0 };
     disk.remove(current).unwrap();
     let Err((error, _)) = Rig::open(disk, &tiny()) else { panic!("it opened") };
-    assert!(matches!(error, Error::Corruption { file, .. } if file == current));
+    assert_matches!(error, Error::Corruption { file, .. } if file == current);
 }
 
 #[test]
@@ -335,5 +336,5 @@ fn a_read_whose_table_was_removed_says_so() {
     assert_eq!(answer, Err(Error::Superseded));
     rig.disk.faults_mut().fail_call = Some(rig.disk.calls());
     let answer = read.run(&rig.disk, &mut BlockCache::new(0)).result;
-    assert!(matches!(answer, Err(Error::Io(error)) if error.kind == StorageErrorKind::Io(5)));
+    assert_matches!(answer, Err(Error::Io(error)) if error.kind == StorageErrorKind::Io(5));
 }

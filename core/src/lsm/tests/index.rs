@@ -1,6 +1,7 @@
 //! Tables keep their index and filter blocks, within the budget of the cache.
 
 use super::*;
+use core::assert_matches;
 
 /// How often the cache is asked when 1,000 keys of one table are read for the second time.
 fn cache_look_ups(cache_bytes: u64) -> u64 {
@@ -48,7 +49,7 @@ fn blocks_that_nobody_will_read_again_stay_out_of_the_cache() {
         rig.cache.bytes()
     };
     let get_all = |rig: &mut Rig<MemoryDisk>| {
-        (0..1_000u32).for_each(|key| assert!(matches!(rig.get(&key.to_be_bytes()), Ok(Some(_)))));
+        (0..1_000u32).for_each(|key| assert_matches!(rig.get(&key.to_be_bytes()), Ok(Some(_))));
     };
     assert!(cached(0, get_all) > 100_000, "without rows, only the cache keeps what was read");
     assert!(cached(1 << 20, get_all) < 5_000, "with rows, it holds filter and index only");
@@ -74,7 +75,7 @@ fn rows_give_up_memory_for_filters_and_indexes_that_do_not_fit() {
     rig.db.share_memory(&mut BlockCache::lending(1 << 20));
     // Blocks that are read from the disk for 1,000 absent keys, and the memory of rows.
     let costs = |rig: &mut Rig<MemoryDisk>| {
-        (0..20_000u32).for_each(|key| assert!(matches!(rig.get(&key.to_be_bytes()), Ok(Some(_)))));
+        (0..20_000u32).for_each(|key| assert_matches!(rig.get(&key.to_be_bytes()), Ok(Some(_))));
         let before = rig.cache.misses();
         (0..1_000u32).for_each(|key| assert_eq!(rig.get(&[&key.to_be_bytes()[..], b"x"].concat()), Ok(None)));
         (rig.cache.misses() - before, rig.db.stats().row_bytes)
@@ -98,7 +99,7 @@ fn rows_give_up_memory_for_memtables_that_wait_for_their_flush() {
     };
     let row_bytes = |rig: &mut Rig<MemoryDisk>| {
         rig.db.share_memory(&mut BlockCache::lending(1 << 20));
-        (0..5_000u32).for_each(|key| assert!(matches!(rig.get(&key.to_be_bytes()), Ok(Some(_)))));
+        (0..5_000u32).for_each(|key| assert_matches!(rig.get(&key.to_be_bytes()), Ok(Some(_))));
         rig.db.stats().row_bytes
     };
     for key in 0..5_000 {

@@ -3,6 +3,7 @@
 use super::*;
 use crate::base::{Bug, Sabotage};
 use crate::storage::{FileId, FileKind};
+use core::assert_matches;
 
 #[test]
 fn a_damaged_middle_of_the_log_is_refused_and_skipped_under_sabotage() {
@@ -17,7 +18,7 @@ fn a_damaged_middle_of_the_log_is_refused_and_skipped_under_sabotage() {
     let log = disk.list().unwrap().into_iter().find(|file| file.kind == FileKind::Log).unwrap();
     disk.rot(log, 300, 1);
     let Err((error, disk)) = Rig::open(disk, &Options::default()) else { panic!("it opened") };
-    assert!(matches!(error, Error::Corruption { file: FileId { kind: FileKind::Log, .. }, offset: 1.., .. }));
+    assert_matches!(error, Error::Corruption { file: FileId { kind: FileKind::Log, .. }, offset: 1.., .. });
     let sabotage = Sabotage::with(Bug::TornMiddleSkipped).unwrap();
     let (mut rig, _) = Rig::open(disk, &Options { sabotage, ..Options::default() }).unwrap();
     assert_eq!(rig.scan(everything(false, 100)).unwrap().len(), 8);

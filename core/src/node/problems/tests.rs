@@ -4,6 +4,7 @@ use super::*;
 use crate::base::{KeyspaceId, Micros};
 use crate::ring::{DiskSpace, DiskUse, fixture};
 use alloc::{sync::Arc, vec};
+use core::assert_matches;
 
 const NOW: Now = Now { mono: Micros(0), wall: Micros(1_000_000_000_000) };
 
@@ -195,8 +196,7 @@ fn a_zone_that_is_not_decided_yet_counts_as_crowded() {
     Arc::make_mut(&mut view.topology).members[1].zone = "east".into();
     assert_eq!(codes(&view), []);
     let found = with_facts(&view, Facts { pending_zone: Some("east".into()), ..Facts::default() });
-    assert!(
-        matches!(&found[..], [(Code::ZoneCrowded, text)] if text.contains("loss of zone east")),
+    assert_matches!(&found[..], [(Code::ZoneCrowded, text)] if text.contains("loss of zone east"),
         "{found:?}"
     );
 }
@@ -219,8 +219,7 @@ fn the_loss_of_a_member_is_warned_of_only_if_a_known_disk_could_not_take_its_sha
     };
     assert_eq!((found(4, 23), found(3, 8)), (vec![], vec![]));
     let short = found(4, 20);
-    assert!(
-        matches!(&short[..], [(Code::NoSpareRoom, text)] if text.contains("n1 would lack about 3 MiB")),
+    assert_matches!(&short[..], [(Code::NoSpareRoom, text)] if text.contains("n1 would lack about 3 MiB"),
         "{short:?}"
     );
 }
@@ -257,8 +256,7 @@ fn a_node_counts_as_full_if_its_own_share_does_not_fit() {
     };
     assert_eq!(found(true), []);
     let full = found(false);
-    assert!(
-        matches!(&full[..], [(_, text)] if text.contains("about 3 MiB") && text.contains("node drain n0")),
+    assert_matches!(&full[..], [(_, text)] if text.contains("about 3 MiB") && text.contains("node drain n0"),
         "{full:?}"
     );
 }

@@ -197,6 +197,7 @@ pub fn order_of(calls: &[Call]) -> Order {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use core::assert_matches;
 
     fn call(began: u64, ended: u64, act: Act, told: Option<u64>) -> Call {
         Call { began: Micros(began), ended: Some((Micros(ended), told)), act }
@@ -273,7 +274,7 @@ mod tests {
         ];
         for (calls, stuck) in bad {
             let order = order_of(calls);
-            assert!(matches!(order, Order::None(one) if stuck.contains(&one)), "{order:?}: {calls:?}");
+            assert_matches!(order, Order::None(one) if stuck.contains(&one), "{order:?}: {calls:?}");
         }
     }
 
@@ -284,14 +285,14 @@ mod tests {
         calls.extend([call(1, 2, Act::Write(50), None), call(3, 4, Act::Read, Some(1))]);
         assert_eq!(order_of(&calls), Order::Found);
         calls.push(call(5, 6, Act::Read, Some(50)));
-        assert!(matches!(order_of(&calls), Order::None(_)));
+        assert_matches!(order_of(&calls), Order::None(_));
     }
 
     #[test]
     fn many_unanswered_increments_do_not_make_the_search_give_up() {
         let mut calls: Vec<Call> = (0..60).map(|began| unheard(began, Act::Add(1))).collect();
         calls.extend([call(70, 71, Act::Read, Some(30)), call(72, 73, Act::Read, Some(29))]);
-        assert!(matches!(order_of(&calls), Order::None(_)));
+        assert_matches!(order_of(&calls), Order::None(_));
         calls.push(unheard(0, Act::Delete));
         assert_eq!(order_of(&calls), Order::Found);
     }
@@ -303,7 +304,7 @@ mod tests {
         calls.extend([call(2, 3, Act::Add(1), Some(1))]);
         assert_eq!(order_of(&calls), Order::Found);
         calls.push(call(10, 11, Act::Read, None));
-        assert!(matches!(order_of(&calls), Order::None(_)));
+        assert_matches!(order_of(&calls), Order::None(_));
     }
 
     /// Tries every order.
@@ -346,6 +347,6 @@ mod tests {
         let mut calls: Vec<Call> = adds.collect();
         assert_eq!(order_of(&calls), Order::Found);
         calls[1_500].ended = Some((Micros(15_035), Some(1_500)));
-        assert!(matches!(order_of(&calls), Order::None(_)));
+        assert_matches!(order_of(&calls), Order::None(_));
     }
 }

@@ -143,6 +143,7 @@ impl Network {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use core::assert_matches;
 
     const A: NodeIndex = NodeIndex(0);
     const B: NodeIndex = NodeIndex(1);
@@ -152,9 +153,9 @@ mod tests {
         let mut network = Network::new(1);
         network.cut(A, B);
         assert_eq!(network.send(Micros(0), A, B), Fate::Cut);
-        assert!(matches!(network.send(Micros(0), B, A), Fate::Arrives(_)));
+        assert_matches!(network.send(Micros(0), B, A), Fate::Arrives(_));
         network.heal();
-        assert!(matches!(network.send(Micros(0), A, B), Fate::Arrives(_)));
+        assert_matches!(network.send(Micros(0), A, B), Fate::Arrives(_));
     }
 
     #[test]

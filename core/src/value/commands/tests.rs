@@ -23,6 +23,7 @@ use crate::version::ExpireWhen;
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
 use bytes::Bytes;
+use core::assert_matches;
 use core::ops::Range;
 
 /// The drawn runs have about so many keys, so they flush in both ways.
@@ -583,7 +584,7 @@ fn a_watch_of_a_hidden_key_holds_until_the_key_is_written() {
     hidden.run("set k 1 pxat 100");
     hidden.agreed_ms = time.agreed_ms;
     let watch = Watch::of(&mut Draft::new(&mut &hidden.records, hidden.totals, time), b"k").unwrap();
-    assert!(matches!(watch, Watch::Expired(_)), "{watch:?}");
+    assert_matches!(watch, Watch::Expired(_), "{watch:?}");
     for (lines, holds) in [
         (&["get k", "set other 1"][..], true),
         (&["set k 2"], false),

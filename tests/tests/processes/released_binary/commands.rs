@@ -9,6 +9,7 @@ use kvorum_tests::conversation::{converse, pipeline, shown};
 use kvorum_tests::node::{Node, PATIENCE, binary};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;
+use std::assert_matches;
 
 const TRIALS: &[fn(&Trial<'_>)] = &[
     a_topology_reaches_all,
@@ -163,7 +164,7 @@ fn a_flush_is_a_step(Trial { nodes, through, .. }: &Trial<'_>) {
     ask(through, &["EVAL", "for key = 1, 30 do redis.call('SET', key, 1) end", "0"]);
     assert_eq!(ask(through, &["DBSIZE"]), Reply::Integer(30));
     assert_eq!(ask(through, &["KEYS", "*"]).items().len(), 30);
-    assert!(matches!(ask(through, &["RANDOMKEY"]), Reply::Bulk(_)));
+    assert_matches!(ask(through, &["RANDOMKEY"]), Reply::Bulk(_));
     for scan in [&["SCAN", "0"][..], &["EVAL", "return redis.call('SCAN', 0)", "0"]] {
         let cursor = ask(through, scan).items()[0].text().unwrap();
         assert!(cursor.parse::<u32>().is_ok(), "{cursor}");

@@ -4,6 +4,7 @@ use super::Command::*;
 use super::*;
 use crate::base::Random;
 use crate::value::Item;
+use core::assert_matches;
 
 const TRY_COUNT: usize = 2_000_000;
 
@@ -58,7 +59,7 @@ fn a_read_may_not_pass_the_lock_in_front_of_it() {
     assert!(has_order(&history(2, "200000")));
     let Finding::NoOrder(account) = search(&history(1, "200000"), TRY_COUNT) else { panic!("accepted") };
     assert!(account.contains("connection 1 at 2 us: SET a 300000 NX; answered OK"), "{account}");
-    assert!(matches!(search(&history(1, "200001"), 1), Finding::GaveUp(_)));
+    assert_matches!(search(&history(1, "200001"), 1), Finding::GaveUp(_));
 }
 
 #[test]

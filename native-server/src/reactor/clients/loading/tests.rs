@@ -5,6 +5,7 @@ use crate::host::clock::Clock;
 use crate::host::tuning::{Tunables, Tuning};
 use crate::reactor::{AdminCallReceiver, DataThread, Listeners, Mail, Mailbox, Port, Shared, Stage, WAKER};
 use crate::shared::access::Access;
+use std::assert_matches;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
@@ -128,7 +129,7 @@ fn a_login_and_a_large_command_wait_for_the_node() {
     assert!(node.admin_calls.is_empty());
     node.shared.mailboxes[0].send(Mail::Start(None));
     assert_eq!(lines(&mut large, 1), ["$70000"]);
-    assert!(matches!(node.admin_calls.blocking_recv(), Some((_, AdminCall::LogIn(..)))));
+    assert_matches!(node.admin_calls.blocking_recv(), Some((_, AdminCall::LogIn(..))));
 }
 
 #[test]

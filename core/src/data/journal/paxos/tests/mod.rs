@@ -11,6 +11,7 @@ use crate::message::{RefusedWhy, Step, StepId, Votes};
 use alloc::{boxed::Box, vec, vec::Vec};
 use bytes::Bytes;
 use cluster::{BUG, Cluster, JOURNAL, Node, Sent, step};
+use core::assert_matches;
 
 const NOTHING: [&str; 0] = [];
 
@@ -51,7 +52,7 @@ fn is_commit(sent: &Sent) -> bool {
 #[test]
 fn an_acceptor_keeps_its_promise_across_a_restart() {
     let (mut cluster, a) = (Cluster::new(3, 3), step(ballot(4), StepId::default(), "a"));
-    assert!(matches!(cluster.ask(1, 0, prepare(5))[..], [Message::Promise(_)]));
+    assert_matches!(cluster.ask(1, 0, prepare(5))[..], [Message::Promise(_)]);
     cluster.restart(0);
     assert_eq!(cluster.ask(1, 0, prepare(4)), [rejected(4, 5)]);
     assert_eq!(cluster.ask(1, 0, accept(4, &a)), [rejected(4, 5)]);
@@ -438,7 +439,7 @@ fn a_new_owner_gets_no_step_that_the_sole_owner_has_not_synced() {
     assert_eq!(cluster.ask(1, 0, fetch.clone()), [Message::Refused(RefusedWhy::Overloaded)]);
 
     cluster.act(0, |node| node.is_disk_stalled = false);
-    assert!(matches!(cluster.ask(1, 0, fetch)[..], [Message::Page(..)]));
+    assert_matches!(cluster.ask(1, 0, fetch)[..], [Message::Page(..)]);
 }
 
 #[test]
