@@ -10,7 +10,8 @@
 //! | 2 | 2 | 4 | 1 | 1 | 1 to 6 | commit d03cecc8 |
 //! | 3 | 3 | 5 | 1 | 1 | 1 to 6 | commit 44d1c2f9 |
 //! | 4 | 4 | 6 | 1 | 1 | 1 to 6 | commit fc82cd02 |
-//! | 5 | 5 | 7 | 1 | 1 | 1 to 6 | not released yet |
+//! | 5 | 5 | 7 | 1 | 1 | 1 to 6 | commit 746d68cd |
+//! | 6 | 6 | 8 | 1 | 1 | 1 to 7 | not released yet |
 //! | n | n | n + 2 | n + 1 | n + 1 | | |
 //!
 //! Format 1 brings shorter records of the log (`lsm/frame.rs`), keys of strong keyspaces (`data/store/record.rs`), and what a
@@ -18,8 +19,9 @@
 //! the risks in a topology (`ring/topology/v5.rs`), the record of a folder's starts (`control/recovery/starts.rs`), annotations in the log
 //! (`lsm/annotations.rs`), checkpoints (`data/store/checkpoint.rs`) and journals (`data/store/journal.rs`, `value/layout.rs`).
 //! Format 3 keeps out the builds of peer protocols 1 to 4. It brings trees and chunks (`value/commands/tree.rs`, `chunks.rs`), and
-//! references in the log (`lsm/batch.rs`). Formats 4 and 5 keep out the builds without peer protocols 6 and 7, so a member
-//! that has named one in a hello cannot go back. What has not changed keeps its number.
+//! references in the log (`lsm/batch.rs`). Formats 4, 5 and 6 keep out the builds without peer protocols 6, 7 and 8, so a
+//! member that has named one in a hello cannot go back. Format 6 brings the flat topology (`ring/topology/v6.rs`). What has not
+//! changed keeps its number.
 //!
 //! Each place has the readers and writers of format n in a module `vn` beside it, and a `match` that chooses one.
 //!
@@ -36,7 +38,7 @@ pub struct Format(pub u32);
 
 impl Format {
     /// What this build writes. It reads this one and all before it.
-    pub const LATEST: Format = Format(5);
+    pub const LATEST: Format = Format(6);
 
     /// What this format notes where format 0 noted `zero`.
     pub const fn mark(self, zero: u32) -> u32 {

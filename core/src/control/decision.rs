@@ -146,9 +146,8 @@ impl Control {
         if call.is_newly_unreached {
             self.out.notice(Notice::JoinerUnreached { name: name.clone(), peer: peer.clone() });
         }
-        let wants_zone = self.current.as_ref().is_some_and(|it| it.topology.allows_protocol_7());
         let reply_to = self.config.peer.clone();
-        self.write_to(peer.clone(), ControlMessage::Who { nonce: call.nonce, reply_to, wants_zone });
+        self.write_to(peer.clone(), ControlMessage::Who { nonce: call.nonce, reply_to, wants_zone: true });
     }
 
     pub(super) fn on_here(&mut self, nonce: u64, store: u64, peer: &str, zone: String) {

@@ -787,7 +787,6 @@ impl Control {
         unreachable.order();
         unreachable.dedup();
         let (topology, me, returns) = (current.topology.clone(), current.me, self.detector.returns());
-        let is_starting = self.inheritance.is_some() || self.folder.awaits_switch();
         let mut view = View {
             topology,
             me,
@@ -798,7 +797,7 @@ impl Control {
             clocks: self.detector.clocks().offsets_ms().collect(),
             round_trips: self.detector.round_trips().of_far_members().collect(),
             folder: match (self.conflict_verdict(), self.folder.state()) {
-                (None, Folder::Current) if is_starting => Folder::Unchecked,
+                (None, Folder::Current) if self.inheritance.is_some() => Folder::Unchecked,
                 (verdict, folder) => verdict.unwrap_or(folder),
             },
             conflicts: self.conflicts.all(),

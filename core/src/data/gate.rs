@@ -2,13 +2,14 @@
 //!
 //! After a start, requests and messages wait here for a moment, until the control plane has compared the data folder with
 //! what the other members know of it (`control/recovery/folder_check.rs`). A folder that is an old copy serves nothing.
+//! They also wait while the cluster is at a peer protocol that this build does not speak, so no shard acts on such a view.
 
 mod parting;
 
 use super::client::{Op, Presence, Refusal, Request, RequestId, Since};
 use super::context::Context;
 use crate::base::{MemberId, Micros, Now, PartitionId};
-use crate::message::DataMessage;
+use crate::message::{DataMessage, Protocols};
 use crate::ring::{Folder, View};
 use crate::value::{Available, Call, Effect, Expiry};
 use crate::version::APART;
@@ -19,10 +20,15 @@ use parting::Parting;
 const WAITING_COUNT_MAX: usize = 4_096;
 
 pub const STARTING: Refusal = Refusal::TryAgain("the node is starting");
+const OLD_PROTOCOL: Refusal = Refusal::TryAgain(
+    "the cluster is at an older peer protocol, and this node serves no key until a majority of the voters has raised it; \
+     start them with this version",
+);
 
 #[derive(Debug, Clone, Default)]
 pub struct Gate {
-    is_checking: bool,
+    /// Set while all input waits: the answer to a request whose time runs out meanwhile.
+    closed: Option<Refusal>,
     requests: Vec<(Now, RequestId, Request)>,
     messages: Vec<(MemberId, PartitionId, DataMessage)>,
     /// There are members that this shard does not talk to.
@@ -36,14 +42,17 @@ impl Gate {
     /// Follows a view. Returns whether the shard may act on it.
     pub fn on_view(&mut self, now: Micros, view: &View) -> bool {
         let is_trusted = view.folder == Folder::Current;
-        self.is_checking = view.folder == Folder::Unchecked;
+        self.closed = match view.folder {
+            Folder::Unchecked => Some(STARTING),
+            _ => Protocols::are_newer_than(&view.topology).then_some(OLD_PROTOCOL),
+        };
         self.filters_peers = !is_trusted || !view.unchecked.is_empty();
         self.filters_requests =
             !is_trusted || !view.topology.at_risk.is_empty() || !view.topology.merging.is_empty();
-        if !self.is_checking {
+        if self.closed.is_none() {
             self.parting.on_view(now, view);
         }
-        !self.is_checking
+        self.closed.is_none()
     }
     /// The messages that have waited for the check.
     pub fn take_messages(&mut self) -> Vec<(MemberId, PartitionId, DataMessage)> {
@@ -64,17 +73,17 @@ impl Gate {
     pub fn tick(&mut self, cx: &mut Context) {
         let now = cx.now().mono;
         for (_, id, _) in self.requests.extract_if(.., |(_, _, request)| request.deadline <= now) {
-            cx.refuse(id, STARTING);
+            cx.refuse(id, self.closed.clone().unwrap_or(STARTING));
         }
     }
     /// Whether the input has to wait. The caller hands it to [`Gate::hold_message`] or [`Gate::hold_request`] then.
     #[inline]
     pub fn holds_messages(&self) -> bool {
-        self.is_checking && self.messages.len() < WAITING_COUNT_MAX
+        self.closed.is_some() && self.messages.len() < WAITING_COUNT_MAX
     }
     #[inline]
     pub fn holds_requests(&self) -> bool {
-        self.is_checking && self.requests.len() < WAITING_COUNT_MAX
+        self.closed.is_some() && self.requests.len() < WAITING_COUNT_MAX
     }
     #[cold]
     pub fn hold_message(&mut self, from: MemberId, partition: PartitionId, message: DataMessage) {
@@ -91,6 +100,9 @@ impl Gate {
     /// Whether a request can be taken at all. Nothing has happened when it cannot.
     #[inline]
     pub fn admit(&self, cx: &Context, request: &mut Request) -> Result<(), Refusal> {
+        if let Some(refusal) = &self.closed {
+            return Err(refusal.clone());
+        }
         if self.filters_requests {
             check_partition(cx, request)?;
         }

@@ -2,7 +2,7 @@
 
 use super::available::Available;
 use super::catch_up::Standing;
-use super::client::{Client, Op, Refusal, Reply};
+use super::client::{Client, Op, Reply};
 use super::context::{Context, Envelope, IN_FLIGHT_MAX, Part};
 use super::copier::Copier;
 use super::gate::STARTING;
@@ -18,10 +18,6 @@ use crate::base::{MemberId, Order, PartitionId};
 use crate::message::{DataMessage, OpId, RefusedWhy, WriteAnswer};
 use crate::ring::{View, fence};
 use alloc::vec::Vec;
-
-const NEEDS_JOURNALS: Refusal = Refusal::TryAgain(
-    "strong keys are served once a majority of the voters runs this version; finish the upgrade",
-);
 
 #[derive(Debug, Clone)]
 pub struct Parts {
@@ -72,17 +68,14 @@ impl Parts {
     #[inline]
     pub fn on_request(&mut self, cx: &mut Context, client: Client, op: Op) {
         match op {
-            Op::Scan { .. } if cx.has_journals(client.keyspace) => self.journals.on_request(cx, client, op),
+            Op::Scan { .. } if cx.is_strong(client.keyspace) => self.journals.on_request(cx, client, op),
             Op::Scan { partition, .. } | Op::Count { partition } => {
                 let lacks_steps =
                     self.journals.is_far_behind(cx, JournalId { partition, keyspace: client.keyspace });
                 self.scans.on_request(cx, client, &op, lacks_steps)
             }
             _ if cx.is_strong(client.keyspace) && !matches!(op, Op::Explain { .. }) => {
-                match cx.view().topology.has_journals() {
-                    true => self.journals.on_request(cx, client, op),
-                    false => cx.refuse(client.id, NEEDS_JOURNALS),
-                }
+                self.journals.on_request(cx, client, op)
             }
             _ => self.available.on_request(cx, client, op),
         }
@@ -90,13 +83,13 @@ impl Parts {
     /// Takes what a shard of this node has handed over.
     pub fn on_relay(&mut self, cx: &mut Context, Relay(relayed): Relay) {
         match relayed {
-            Relayed::Request { client, .. } if !cx.has_journals(client.keyspace) => {
+            Relayed::Request { client, .. } if !cx.is_strong(client.keyspace) => {
                 cx.refuse(client.id, STARTING)
             }
             Relayed::Request { client, reply_kind, transactions } => {
                 self.journals.on_relayed(cx, client, reply_kind, transactions)
             }
-            Relayed::Call { from, client, .. } if !cx.has_journals(client.keyspace) => cx.relay(
+            Relayed::Call { from, client, .. } if !cx.is_strong(client.keyspace) => cx.relay(
                 from,
                 Relayed::Reply { id: client.id, reply: Reply::Refused(STARTING), is_engine_behind: false },
             ),

@@ -309,7 +309,7 @@ impl Scans {
         let without_reading = if !cx.partition(partition).owners.contains(&cx.me())
             || cx.is_refilling()
             || cx.status.is_behind(partition)
-            || cx.has_journals(keyspace)
+            || cx.is_strong(keyspace)
         {
             Some((None, Listing::Refused))
         } else if may_skip && cx.store.rebuild().is_complete(partition) {

@@ -231,7 +231,7 @@ pub(super) fn read_state(storage: &dyn Storage, (format, manifest): (Format, u64
         }
         let mut payload = Reader::new(record.payload);
         let edit = match format {
-            Format(0..=5) => v0::decode_edit(&mut payload),
+            Format(0..=6) => v0::decode_edit(&mut payload),
             later => Err(payload.error_newer(later)), // Refused with `CURRENT`.
         };
         let edit = edit.map_err(|_| corrupt(offset, "an edit that does not decode"))?;

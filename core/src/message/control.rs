@@ -203,11 +203,11 @@ pub enum Word {
         /// Of the speaker's topology.
         epoch: Epoch,
     },
-    /// This is how full my disk is. Said now and then with the answer to a probe. Protocol 7.
+    /// This is how full my disk is. Said now and then with the answer to a probe.
     Disk(DiskUse),
-    /// I want to be refilled. Is your data intact? Protocol 7.
+    /// I want to be refilled. Is your data intact?
     AskHealth(HealthQuestion),
-    /// The answer to that question. Protocol 7.
+    /// The answer to that question.
     Health(HealthQuestion, DataHealth),
 }
 
@@ -283,7 +283,7 @@ pub enum ControlMessage {
         nonce: u64,
         /// Where the asker is reached.
         reply_to: String,
-        /// The asker wants to hear the zone too. Protocol 7.
+        /// The asker wants to hear the zone too.
         wants_zone: bool,
     },
     /// I do.
@@ -296,7 +296,7 @@ pub enum ControlMessage {
         store: u64,
         /// Where peers reach it, as it says itself: tells a node from a copy of its data dir.
         peer: String,
-        /// Its zone, if it has one and was asked for it. Protocol 7.
+        /// Its zone, if it has one and was asked for it.
         zone: String,
     },
 }
@@ -790,7 +790,7 @@ mod tests {
     }
 
     #[test]
-    fn a_call_without_a_zone_has_the_bytes_of_protocol_6() {
+    fn a_call_without_a_zone_ends_before_it() {
         let who = ControlMessage::Who { nonce: 1, reply_to: "a".into(), wants_zone: false };
         let (name, peer, zone) = ("n".into(), "a".into(), String::new());
         let here = ControlMessage::Here { nonce: 1, name, store: 2, peer, zone };

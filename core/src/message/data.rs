@@ -356,7 +356,7 @@ pub enum DataMessage {
     /// About the journal of a strong keyspace's partition.
     Journal(JournalPacket),
     /// The small messages of one turn for one peer, in their order, each with its partition. None of them is a
-    /// bundle. Since protocol 7.
+    /// bundle.
     Bundle(Vec<(PartitionId, DataMessage)>),
 }
 

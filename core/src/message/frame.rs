@@ -10,7 +10,7 @@
 //! in both directions, carries a [`Hello`]; all others a [`super::PeerMessage`].
 
 use crate::base::{DecodeError, MemberId, Reader, Writer, checksum};
-use crate::ring::View;
+use crate::ring::{Topology, View};
 use alloc::{string::String, vec::Vec};
 use core::fmt;
 
@@ -26,7 +26,7 @@ pub struct Protocols {
 
 impl Protocols {
     /// What this build speaks.
-    pub const ALL: Protocols = Protocols { oldest: 6, newest: 7 };
+    pub const ALL: Protocols = Protocols { oldest: 7, newest: 8 };
 
     /// What the hello of a node says, whose build speaks up to `newest`. It leaves out the protocols that its
     /// cluster has left behind. A connection lasts only while this has one in [common](Protocols::common)
@@ -34,6 +34,13 @@ impl Protocols {
     pub fn offered(newest: u16, view: Option<&View>) -> Protocols {
         let decided = view.map_or(0, |view| view.topology.protocol);
         Protocols { oldest: decided.max(Protocols::ALL.oldest).min(newest), newest }
+    }
+
+    /// Whether a cluster is still at a protocol that this build does not speak. Its nodes of this build then serve no key, and
+    /// propose their oldest protocol, which a majority of the voters decides.
+    #[inline]
+    pub fn are_newer_than(topology: &Topology) -> bool {
+        topology.protocol < Protocols::ALL.oldest
     }
 
     /// The newest that both speak; `None` if there is none.

@@ -78,9 +78,8 @@ pub enum Message {
     ReadIndexReply(Vec<(u32, Result<Head, RefusedWhy>)>),
 
     /// Send the steps after `from`. With a `cursor`, send the records from that record key on instead. Send
-    /// nothing if the records have more than `bytes_max` bytes. The page is to have about `page_bytes`, which
-    /// protocol 6 may leave out.
-    Fetch { from: StepId, cursor: Option<Bytes>, bytes_max: u64, page_bytes: Option<u32> },
+    /// nothing if the records have more than `bytes_max` bytes. The page is to have about `page_bytes`.
+    Fetch { from: StepId, cursor: Option<Bytes>, bytes_max: u64, page_bytes: u32 },
     /// To [`Message::Fetch`]. The source's history comes with all pages but those of steps.
     Page(Box<Page>, History),
     /// The digest of the last applied steps of all journals of a group that both nodes own. Answered by
@@ -101,9 +100,8 @@ pub enum Message {
     HeartbeatAck { missing: Vec<Awaited>, busy_ms: u32 },
     /// Part of a large message of `total` bytes. The operation names that message.
     Chunk { offset: u32, total: u32, bytes: Bytes },
-    /// To [`Message::Chunk`]: it has all bytes before this offset. It tells the time of its monotonic clock,
-    /// which protocol 6 may leave out.
-    ChunkAck { through: u32, at: Option<Micros> },
+    /// To [`Message::Chunk`]: it has all bytes before this offset. It tells the time of its monotonic clock.
+    ChunkAck { through: u32, at: Micros },
 
     /// To an owner: tell me for a while when the key of this hash changes and is of that type.
     Watch { hash: u64, kind: Kind },

@@ -27,7 +27,7 @@ pub use journal::{
     Message as JournalMessage, Page as JournalPage, Request as JournalRequest, Step, StepChanges, StepId,
     StepParts, Summary, Trust, Votes,
 };
-pub use pieces::{Pieces, cell_bytes_max, encode_frames};
+pub use pieces::{CELL_BYTES_MAX, Pieces, encode_frames};
 pub use vote::{Answer, Ballot, Proposal, Question};
 
 use crate::base::{DecodeError, PartitionId, Reader, Writer, trace::split};

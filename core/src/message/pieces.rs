@@ -5,7 +5,7 @@
 //! ```
 //!
 //! The pieces follow each other on one connection, and only the whole message is decoded. A part of a cell must never pass for a
-//! cell: its context would supersede the siblings that it lacks. Pieces are new in protocol 7.
+//! cell: its context would supersede the siblings that it lacks.
 
 use super::{FRAME_BYTES_MAX, Frame, PeerMessage};
 use crate::base::{DecodeError, Reader, Writer};
@@ -14,20 +14,15 @@ use bytes::Bytes;
 
 /// Longest message.
 const MESSAGE_BYTES_MAX: usize = 128 << 20;
-/// A message takes at most so much beside its largest cell: the key, or the cells of a page before it.
-const BESIDE_CELL_BYTES: usize = 384 << 10;
+/// The largest cell that can be sent. Its message also has the key, or the cells of a page before it.
+pub const CELL_BYTES_MAX: usize = MESSAGE_BYTES_MAX - (1 << 20);
 const PIECE_BYTES: usize = 4 << 20;
 const TAG: u8 = 2;
 
-/// Returns the size of the largest cell that can be sent, with pieces or without.
-pub const fn cell_bytes_max(has_pieces: bool) -> usize {
-    if has_pieces { MESSAGE_BYTES_MAX - (1 << 20) } else { FRAME_BYTES_MAX as usize - BESIDE_CELL_BYTES }
-}
-
-/// Appends a message as one frame, or as several if that is needed and allowed. Returns `false`, and appends nothing, if it is too
+/// Appends a message as one frame, or as several if that is needed. Returns `false`, and appends nothing, if it is too
 /// long.
 #[inline]
-pub fn encode_frames(bytes: &mut Vec<u8>, id: u64, message: &PeerMessage, has_pieces: bool) -> bool {
+pub fn encode_frames(bytes: &mut Vec<u8>, id: u64, message: &PeerMessage) -> bool {
     if matches!(message, PeerMessage::Data { message, .. } if message.weight() > MESSAGE_BYTES_MAX) {
         return false;
     }
@@ -41,7 +36,7 @@ pub fn encode_frames(bytes: &mut Vec<u8>, id: u64, message: &PeerMessage, has_pi
     }
     let payload = bytes.split_off(payload_at);
     bytes.truncate(start);
-    let can_be_sent = has_pieces && payload.len() <= MESSAGE_BYTES_MAX;
+    let can_be_sent = payload.len() <= MESSAGE_BYTES_MAX;
     for piece in payload.chunks(PIECE_BYTES).filter(|_| can_be_sent) {
         Frame::encode(bytes, id, |bytes| {
             let mut w = Writer(bytes);
@@ -114,17 +109,9 @@ mod tests {
     #[test]
     fn a_long_message_arrives_whole_or_not_at_all() {
         let (sent, mut bytes) = ([answer_of(18 << 20), answer_of(18 << 20), answer_of(9)], Vec::new());
-        (1..).zip(&sent).for_each(|(id, message)| assert!(encode_frames(&mut bytes, id, message, true)));
+        (1..).zip(&sent).for_each(|(id, message)| assert!(encode_frames(&mut bytes, id, message)));
         assert!(received(&bytes, 0) == sent);
         assert!(received(&bytes, 1) == sent[1..]);
-    }
-
-    #[test]
-    fn before_the_gate_a_long_message_is_dropped_and_the_connection_goes_on() {
-        let (largest, mut bytes) = (answer_of(cell_bytes_max(false)), Vec::new());
-        assert!(!encode_frames(&mut bytes, 1, &answer_of(FRAME_BYTES_MAX as usize), false));
-        assert!(encode_frames(&mut bytes, 2, &largest, false));
-        assert!(received(&bytes, 0) == [largest]);
     }
 
     #[test]

@@ -30,8 +30,7 @@ pub fn choose_master(
     candidates.into_iter().min_by_key(rank).map(|candidate| candidate.member)
 }
 
-/// Whether the clock of a member disagrees with those of most members. This node judges the others by its own readings,
-/// because a node of the release before says that it serves whatever its clock shows.
+/// Whether the clock of a member disagrees with those of most members. This node judges the others by its own readings.
 pub fn is_clock_off(now: Now, view: &View, member: MemberId) -> bool {
     if member == view.me {
         return view.own_clock_error_ms(now).is_some();

@@ -5,6 +5,7 @@
 //! if its catch-up is blocked on a member that it has not heard from since its own start.
 
 use crate::data::Standing;
+use crate::message::Protocols;
 use crate::ring::{Folder, View};
 
 const REFILLING: &str = "refilling: its data was lost and is being copied from the other members; until then it \
@@ -36,7 +37,8 @@ pub fn why_unready(view: &View, links: Links, standing: &Standing) -> Option<&'s
         // A replaced disk is another matter: a second one must not be replaced before it is refilled.
         Some(REFILLING) if awaits_unheard && topology.has_asked_for_refill(view.me) => None,
         Some(why) => Some(why),
-        None if links.has_older_members => None,
+        // Its shards wait for voters, and a start script may wait for this node before it starts those.
+        None if links.has_older_members || Protocols::are_newer_than(topology) => None,
         None if topology.newcomers.contains(&view.me) && topology.is_gaining(view.me) && !awaits_unheard => {
             Some(JOINING)
         }
@@ -53,6 +55,9 @@ pub fn why_unavailable(view: &View, links: Links) -> Option<&'static str> {
         Folder::SecondCluster => return Some("it may be in a second cluster: see `kvorum status`"),
         Folder::PutBack | Folder::Replaced => {
             return Some("its data folder is an old copy: see `kvorum status`");
+        }
+        Folder::Current if Protocols::are_newer_than(&view.topology) && has_majority(view) => {
+            return Some("upgrading: the voters are raising the peer protocol");
         }
         // While a member is missing the merge cannot end, and a start script may wait for this node before it starts that one.
         Folder::Current if !view.topology.merging.is_empty() && view.missing().next().is_none() => {
@@ -74,6 +79,12 @@ pub fn why_unavailable(view: &View, links: Links) -> Option<&'static str> {
     }
 }
 
+/// Whether enough voters answer to decide a topology.
+fn has_majority(view: &View) -> bool {
+    let voters = view.voters();
+    voters.iter().filter(|voter| view.is_surely_up(**voter)).count() * 2 > voters.len()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -93,6 +104,16 @@ mod tests {
         assert_eq!(verdict(false, level), None);
         assert_eq!(verdict(false, Standing { returns: None, ..level }), Some(CATCHING_UP));
         assert_eq!(verdict(true, Standing { is_catching_up: true, ..level }), Some(CATCHING_UP));
+    }
+
+    #[test]
+    fn a_node_at_an_older_protocol_is_ready_only_while_the_voters_may_be_waiting_for_it() {
+        let mut view = fixture::view(3, 3);
+        alloc::sync::Arc::make_mut(&mut view.topology).protocol = 6;
+        for (unheard, is_ready) in [(&[2][..], false), (&[1, 2], true)] {
+            view.unchecked = unheard.iter().copied().map(MemberId).collect();
+            assert_eq!(why_unready(&view, Links::default(), &Standing::default()).is_none(), is_ready);
+        }
     }
 
     #[test]

@@ -66,8 +66,6 @@ pub enum Remedy {
     ReplaceDisk(String),
     /// Wait for a merge or for another member's refill, unless that needs the damaged data of this member.
     AwaitOrReplaceDisk(String),
-    /// Upgrade all members, so that a damaged one can be refilled.
-    FinishUpgradeToRefill,
     /// Correct a file, and have it read again.
     CorrectFile,
     /// Replace the certificate.
@@ -206,10 +204,6 @@ impl fmt::Display for Remedy {
                 f,
                 "wait; if that does not advance, it needs the damaged data: {}",
                 Remedy::ReplaceDisk(name.clone())
-            ),
-            Remedy::FinishUpgradeToRefill => write!(
-                f,
-                "finish the upgrade: restart the other members with this version, one at a time; or replace the disk"
             ),
             Remedy::CorrectFile => write!(
                 f,

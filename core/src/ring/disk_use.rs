@@ -68,7 +68,7 @@ pub struct DiskUse {
     pub missing_bytes: Option<u64>,
 }
 
-/// What is known of the members' disks. A member of the release before tells nothing.
+/// What is known of the members' disks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Disks {
     /// What each member has last told.

@@ -82,8 +82,6 @@ pub struct RefillStatus {
 /// Why a node cannot rely on the other members' data. The gravest reason sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RefillWait {
-    /// It cannot ask them before the cluster has switched to peer protocol 7.
-    Upgrade,
     /// The disk of this member has returned damaged data.
     Damaged(MemberId),
     /// This member has not answered lately.

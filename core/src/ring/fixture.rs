@@ -27,8 +27,14 @@ pub fn view(members: u16, n: u8) -> View {
         (0..64).map(partition).collect(),
         vec![keyspace],
     );
+    let topology = Topology { protocol: 8, ..topology };
     topology.check().expect("members, owners and the keyspace name each other");
     View::new(Arc::new(topology), MemberId(0))
+}
+
+/// The topology of three such members, as a cluster of format 0 has decided it.
+pub fn of_format_0() -> Topology {
+    Topology { protocol: 0, ..Topology::clone(&view(3, 3).topology) }
 }
 
 /// The bytes of a topology, which must read back as the same.

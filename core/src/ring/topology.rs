@@ -3,7 +3,7 @@
 //! There is one decided topology for each epoch. Its bytes are what the members vote on and what each of them stores.
 //! `v0` is the first layout, `v1` adds members that leave or have left, `v2` adds zones, replacements and members that are
 //! refilled after a long absence, `v3` adds what a keyspace promises, `v4` adds users, and `v5` adds the protocol and all
-//! the fields behind it.
+//! the fields behind it. From peer protocol 8 on a topology has the flat layout `v6`, which alone gets new fields.
 
 mod v0;
 mod v1;
@@ -11,6 +11,7 @@ mod v2;
 mod v3;
 mod v4;
 mod v5;
+mod v6;
 
 use super::ancestry::Ancestor;
 use super::claim::Claimants;
@@ -24,8 +25,6 @@ use crate::base::{DecodeError, Epoch, Format, KeyspaceId, MemberId, PartitionId,
 use alloc::{string::String, sync::Arc, vec::Vec};
 use core::fmt;
 
-/// The first peer protocol that keeps strong keys in journals.
-const JOURNAL_PROTOCOL: u16 = 4;
 /// The first byte of a topology of format 0; those of later formats count on from it.
 const MARK: u32 = 1;
 
@@ -130,9 +129,6 @@ impl fmt::Display for TopologyError {
 impl core::error::Error for TopologyError {}
 
 impl Topology {
-    /// The latest format that [`Topology::decode`] reads.
-    pub const FORMAT_LATEST: Format = Format(5);
-
     /// The topology of epoch 1 with these members, which are sorted by number. It gets the strong keyspace 1 if
     /// `keyspaces` lacks that.
     pub fn new(
@@ -153,14 +149,12 @@ impl Topology {
             ..Topology::default()
         }
     }
-    /// Whether strong keys are in journals. A cluster of format 0 or 1 has them in registers until its first decision.
-    pub fn has_journals(&self) -> bool {
-        self.protocol >= JOURNAL_PROTOCOL
-    }
-    /// Whether the gate is open: every member understands peer protocol 7, and older nodes are refused.
+    /// Whether the gate is open: every member understands peer protocol 8, and older nodes are refused. Only then may a node
+    /// produce what is new in that protocol: a message, a field, a kind of step or record, or a new meaning of a command. It
+    /// must understand all that in any case, because another member may have the later topology.
     #[inline]
-    pub fn allows_protocol_7(&self) -> bool {
-        self.protocol >= 7
+    pub fn allows_protocol_8(&self) -> bool {
+        self.protocol >= 8
     }
     /// Q, the number of partitions.
     pub fn partition_count(&self) -> u16 {
@@ -305,7 +299,7 @@ impl Topology {
     /// It has voted until then, unlike one that was away or whose folder was put back.
     pub fn has_asked_for_refill(&self, member: MemberId) -> bool {
         self.member(member).is_some_and(|it| it.refilling && it.has_void_data() && !it.leaving)
-            && self.has_journals()
+            && self.protocol > 0
             && !self.redundant.contains(&member)
             && !self.is_put_back(member)
     }
@@ -318,7 +312,11 @@ impl Topology {
 
     /// Appends the canonical bytes. Members hash them, so a decoded topology encodes to the bytes that it had.
     pub fn encode(&self, bytes: &mut Vec<u8>) {
-        if self.has_journals() { v5::encode(self, bytes) } else { self.encode_base(bytes) }
+        match self.protocol {
+            0 => self.encode_base(bytes),
+            1..=7 => v5::encode(self, bytes),
+            _ => v6::encode(self, bytes),
+        }
     }
     /// Appends only the fields up to [`Topology::users`], in the oldest layout that can hold them. Backups keep these bytes.
     pub fn encode_base(&self, bytes: &mut Vec<u8>) {
@@ -346,6 +344,7 @@ impl Topology {
             Some(Format(3)) => v3::decode(r)?,
             Some(Format(4)) => v4::decode(r)?,
             Some(Format(5)) => v5::decode(r)?,
+            Some(Format(6)) => v6::decode(r)?,
             Some(later) => return Err(r.error_newer(later)),
             None => return Err(r.error("a topology")),
         };
@@ -378,6 +377,13 @@ impl Topology {
             if self.members[..index].iter().any(|other| other.name == member.name) {
                 return Err(TopologyError("member names that differ"));
             }
+        }
+        let is_sorted = [&self.at_risk, &self.merging].iter().all(|ids| ids.is_sorted_by(|a, b| a < b))
+            && [&self.voters, &self.newcomers].iter().all(|ids| ids.is_sorted_by(|a, b| a < b))
+            && self.waiting.is_sorted_by(|a, b| a.partition < b.partition)
+            && self.cluster_ports.is_sorted_by(|a, b| a.0 < b.0);
+        if !is_sorted {
+            return Err(TopologyError("lists of members and of partitions in order"));
         }
         let Some(keyspace) = self.keyspace(KeyspaceId(0)) else {
             return Err(TopologyError("a keyspace 0"));

@@ -133,14 +133,6 @@ impl View {
         self.partition(partition).is_some_and(|state| state.is_owned_by(self.me))
     }
 
-    /// Whether this node may produce what is new in peer protocol 7: a message, a note, a field, a kind of
-    /// step or record, or a new meaning of a command. It must understand all that whatever this says, because
-    /// another member may have the later view.
-    #[inline]
-    pub fn allows_protocol_7(&self) -> bool {
-        self.topology.allows_protocol_7()
-    }
-
     /// Whether this node is copying the journals of a partition that moves to it, and has no vote there yet.
     #[inline]
     pub fn is_learner(&self, partition: PartitionId) -> bool {

@@ -75,7 +75,7 @@
 mod strain;
 mod word;
 
-pub(crate) use strain::{HAS_SERVER_PROFILES, RELEASE_BEFORE};
+pub(crate) use strain::HAS_SERVER_PROFILES;
 pub use strain::{Habit, Strain};
 
 use crate::base::{Micros, Order};

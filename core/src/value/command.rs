@@ -49,7 +49,7 @@ pub struct Script {
     pub words: Vec<Bytes>,
     /// It is refused any write, so it runs without a step. It is encoded with its text.
     pub only_reads: bool,
-    /// It has no text: the node that runs it finds the name among its libraries. Only behind the gate of protocol 7.
+    /// It has no text: the node that runs it finds the name among its libraries.
     pub is_function: bool,
 }
 

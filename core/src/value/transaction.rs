@@ -49,7 +49,7 @@ pub struct Answers {
     pub verdicts: Vec<Verdict>,
     /// For [`Stop::DiskFull`] and [`Stop::TooLargeForDisk`]: who has no space.
     pub full: Vec<MemberId>,
-    /// The indexes of the transactions that have worked for long, and their time. Only protocol 7 has them, and no step stores them.
+    /// The indexes of the transactions that have worked for long, and their time. No step stores them.
     pub long: Vec<(u32, Micros)>,
 }
 

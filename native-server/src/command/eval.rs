@@ -1,7 +1,6 @@
 //! Plans `EVAL`, `FCALL` and their kin: a script is a command of a strong keyspace, which the proposer of its journal runs once.
 
 use super::arguments::{CommandError, err, integer, is, no_member, syntax, unknown_subcommand};
-use super::function::check_gate;
 use super::node::NodeFacts;
 use super::plan::Plan;
 use super::scope::scope_of;
@@ -65,7 +64,7 @@ pub fn plan_function(
     node: &dyn NodeFacts,
     now_ms: u64,
 ) -> Result<Plan, CommandError> {
-    check_gate(node.view().ok_or_else(no_member)?)?;
+    node.view().ok_or_else(no_member)?;
     let only_reads = node.settings().libraries.get().function(args.get(1)).map(|(_, it)| it.only_reads());
     // Redis looks for the function before it looks at the keys.
     let if_known = move |error| if only_reads.is_some() { error } else { err(NO_FUNCTION) };
@@ -102,8 +101,7 @@ fn plan_call(
     let call = Invocation {
         callee,
         is_read_only,
-        catches_other_keys: session.cluster.is_some()
-            && node.view().is_some_and(|view| view.allows_protocol_7()),
+        catches_other_keys: session.cluster.is_some(),
         protocol: session.protocol,
         user,
     };

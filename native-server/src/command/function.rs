@@ -10,20 +10,12 @@ use super::table::Spec;
 use crate::host::resp::{Args, Replies};
 use bytes::Bytes;
 use kvorum_core::command::matching::Matching;
-use kvorum_core::ring::{Function, Libraries, Library, View};
+use kvorum_core::ring::{Function, Libraries, Library};
 
 const NO_DUMP: &str = "Kvorum does not read or write the RDB format; copy the code of FUNCTION LIST WITHCODE with \
     FUNCTION LOAD, as `kvorum import` and `kvorum export` do";
 const NO_KILL: &str =
     "a function ends by itself at the time limit of a transaction, and then has done nothing";
-
-/// Refuses functions while a member may run a release that has none.
-pub fn check_gate(view: &View) -> Result<(), CommandError> {
-    if view.allows_protocol_7() {
-        return Ok(());
-    }
-    Err(err("functions need peer protocol 7: finish the upgrade, or use EVAL and EVALSHA"))
-}
 
 /// `FUNCTION`.
 pub fn plan(

@@ -69,7 +69,6 @@ pub use census::Census;
 pub use client::{ClientInfo, ListedClient};
 pub use dispatch::{plan, plan_plain};
 
-pub use function::check_gate;
 pub use kvorum_core::command::{
     Interruption, LocalJob, Moment, ScanWalk, Task, refusal_message, reply_bytes,
 };

@@ -187,10 +187,10 @@ pub(super) mod tests {
             let protocols = Protocols { oldest, newest };
             judge(Hello { protocols, ..hello(7, Some(1), "b", 101) })
         };
-        assert_eq!(speaks(5, 6), Ok(Sender::Member(MemberId(1))), "the release before, before its gate");
-        assert_eq!(speaks(6, 6), Ok(Sender::Member(MemberId(1))), "the release before");
-        assert_eq!(speaks(7, 8), Ok(Sender::Member(MemberId(1))), "the next release");
-        assert!(speaks(5, 5).is_err_and(|said| said.contains("runs an older kvorum")));
+        assert_eq!(speaks(6, 7), Ok(Sender::Member(MemberId(1))), "the release before, before its gate");
+        assert_eq!(speaks(7, 7), Ok(Sender::Member(MemberId(1))), "the release before");
+        assert_eq!(speaks(8, 9), Ok(Sender::Member(MemberId(1))), "the next release");
+        assert!(speaks(5, 6).is_err_and(|said| said.contains("runs an older kvorum")));
         assert!(speaks(98, 99).is_err_and(|said| said.contains("peer protocol 98 to 99")));
         assert_eq!(me.judge(&hello(8, Some(1), "b", 101), None), Ok(Sender::Stranger));
     }

@@ -274,9 +274,9 @@ impl Link {
         (self.state, self.pause) = (State::Idle { retry_at: now }, RETRY_MIN);
         change
     }
-    /// Queues a message; false when there is no room, or it is too long. With `has_pieces` it may take several frames.
-    pub fn push(&mut self, now: Micros, id: u64, message: &PeerMessage, has_pieces: bool) -> bool {
-        self.make_room(now) && encode_frames(&mut self.out, id, message, has_pieces)
+    /// Queues a message; false when there is no room, or it is too long. It may take several frames.
+    pub fn push(&mut self, now: Micros, id: u64, message: &PeerMessage) -> bool {
+        self.make_room(now) && encode_frames(&mut self.out, id, message)
     }
 
     /// Call it before anything is queued: an idle link has not been stuck. Returns the bytes that are queued already.
@@ -384,7 +384,7 @@ impl Link {
                 _ => Some(message),
             };
             if let Some(message) = permitted {
-                self.push(now, id, &PeerMessage::Control(message), false);
+                self.push(now, id, &PeerMessage::Control(message));
             }
         }
     }

@@ -152,20 +152,13 @@ impl Links {
 
     /// Queues a message for a member; false when it is dropped.
     #[inline]
-    pub fn send(
-        &mut self,
-        now: Micros,
-        to: MemberId,
-        id: u64,
-        message: &PeerMessage,
-        has_pieces: bool,
-    ) -> bool {
+    pub fn send(&mut self, now: Micros, to: MemberId, id: u64, message: &PeerMessage) -> bool {
         let Some(place) = self.place_of(to) else { return false };
         let is_other = |link: &Link| link.is_up() && !link.is_to_member();
         if self.links[place].as_ref().is_none_or(is_other) {
             return false;
         }
-        self.push(now, place, |link| link.push(now, id, message, has_pieces))
+        self.push(now, place, |link| link.push(now, id, message))
     }
     /// Queues a broadcast for every other member.
     pub fn broadcast(&mut self, now: Micros, broadcast: Broadcast) {

@@ -87,7 +87,7 @@ fn parse(bytes: &[u8]) -> Result<(Format, u64, u8, bool), String> {
     let number = std::str::from_utf8(first).ok().and_then(|line| line.trim_end().strip_prefix(HEAD));
     let number = number.filter(|number| number.bytes().all(|byte| byte.is_ascii_digit()));
     match number.and_then(|number| number.parse().ok()).map(Format) {
-        Some(format @ Format(0..=5)) => {
+        Some(format @ Format(0..=6)) => {
             let text = std::str::from_utf8(bytes).map_err(|_| damaged())?;
             let (store, shard_count, was_whole) = v0::parse(text.lines().skip(1)).ok_or_else(damaged)?;
             Ok((format, store, shard_count, was_whole))

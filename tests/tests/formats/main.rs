@@ -9,3 +9,4 @@ mod backups;
 mod damage;
 mod dead_member;
 mod released;
+mod topologies;

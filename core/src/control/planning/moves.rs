@@ -50,5 +50,5 @@ pub(super) fn former_copies(next: &Topology, topology: &Topology) -> u8 {
     let is_short = next.members.iter().filter(|member| !member.leaving).count() < had;
     // A join may still be called off.
     let is_growing = topology.former_copies > 0 && next.partitions.iter().any(|it| it.owners.len() < had);
-    if topology.allows_protocol_7() && (is_short || is_growing) { had as u8 } else { 0 }
+    if is_short || is_growing { had as u8 } else { 0 }
 }

@@ -112,21 +112,21 @@ mod tests {
 
     const NOW: Micros = Micros::from_secs(1);
 
-    /// The gate of the first of three members, which has heard the second one say 7.
+    /// The gate of the first of three members, which has heard the second one say 8.
     fn waiting_for_the_third() -> (ProtocolGate, Topology) {
-        let (mut gate, topology) = (ProtocolGate::new(7), Topology::clone(&fixture::view(3, 3).topology));
+        let (mut gate, topology) = (ProtocolGate::new(8), Topology::clone(&fixture::view(3, 3).topology));
         follow(&mut gate, &topology);
-        hear(&mut gate, topology.members[1].store, 7);
+        hear(&mut gate, topology.members[1].store, 8);
         assert_eq!(gate.awaited().collect::<Vec<_>>(), [MemberId(2)]);
         (gate, topology)
     }
 
     fn follow(gate: &mut ProtocolGate, topology: &Topology) {
-        gate.follow(NOW, &Topology { protocol: 6, ..topology.clone() }, MemberId(0));
+        gate.follow(NOW, &Topology { protocol: 7, ..topology.clone() }, MemberId(0));
     }
 
     fn hear(gate: &mut ProtocolGate, store: u64, newest: u16) {
-        gate.on_hello(Greeted { store, protocols: Protocols { oldest: 6, newest } });
+        gate.on_hello(Greeted { store, protocols: Protocols { oldest: 7, newest } });
     }
 
     fn reviewed(gate: &mut ProtocolGate) -> Option<u16> {
@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn the_latest_hello_of_each_member_counts() {
         let (mut gate, topology) = waiting_for_the_third();
-        for (newest, raise) in [(6, None), (7, Some(7)), (6, None), (8, Some(7))] {
+        for (newest, raise) in [(7, None), (8, Some(8)), (7, None), (9, Some(8))] {
             hear(&mut gate, topology.members[2].store, newest);
             assert_eq!(reviewed(&mut gate), raise);
         }
@@ -147,15 +147,15 @@ mod tests {
     fn a_hello_does_not_count_for_the_disk_that_replaces_its_own() {
         let (mut gate, mut topology) = waiting_for_the_third();
         let lost = topology.members[2].store;
-        hear(&mut gate, lost, 7);
-        assert_eq!(reviewed(&mut gate), Some(7));
+        hear(&mut gate, lost, 8);
+        assert_eq!(reviewed(&mut gate), Some(8));
         topology.members[2].store = 999;
         follow(&mut gate, &topology);
         assert_eq!(gate.raise(), None);
-        hear(&mut gate, lost, 7);
+        hear(&mut gate, lost, 8);
         assert_eq!(reviewed(&mut gate), None, "that hello was still on its way");
-        hear(&mut gate, 999, 7);
-        assert_eq!(reviewed(&mut gate), Some(7));
+        hear(&mut gate, 999, 8);
+        assert_eq!(reviewed(&mut gate), Some(8));
     }
 
     #[test]
@@ -163,8 +163,8 @@ mod tests {
         for (away, leaving, refilling, raise) in [
             (false, true, false, None),
             (false, false, true, None),
-            (true, false, true, Some(7)),
-            (false, true, true, Some(7)),
+            (true, false, true, Some(8)),
+            (false, true, true, Some(8)),
         ] {
             let (mut gate, mut topology) = waiting_for_the_third();
             let third = &mut topology.members[2];
@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn a_folder_that_may_be_an_old_copy_raises_nothing() {
         let (mut gate, topology) = waiting_for_the_third();
-        hear(&mut gate, topology.members[2].store, 7);
+        hear(&mut gate, topology.members[2].store, 8);
         assert!(!gate.review(NOW, false, |_| true));
         assert!(!gate.review(NOW, true, |id| id != MemberId(2)));
         assert!(gate.review(NOW, true, |_| true));

@@ -13,7 +13,6 @@
 //! 3. Only the node itself proposes its refill, and checks the answers when it computes the next topology.
 //! 4. It goes on asking, because its shards erase later, and check the answers again (`data/repair/release.rs`).
 //!
-//! The question is of protocol 7. Before the gate a damaged node waits, and a refill for room goes on without it.
 //! `departure` has the further conditions, and `away` the comparison of the other owners' data.
 
 use super::departure::{Departure, Leave};
@@ -148,7 +147,7 @@ impl Refill {
         out: &mut Outbox,
     ) {
         let is_decided = topology.has_asked_for_refill(*me);
-        if !(topology.allows_protocol_7() && (is_decided || lacks_room || self.wants_repair())) {
+        if !(is_decided || lacks_room || self.wants_repair()) {
             self.ask_at = None;
             return;
         }
@@ -217,10 +216,6 @@ impl Refill {
         Current { topology, me, .. }: &Current,
         is_down: impl Fn(MemberId) -> bool,
     ) -> Option<RefillWait> {
-        if !topology.allows_protocol_7() {
-            let is_decided = topology.has_asked_for_refill(*me);
-            return (self.is_damaged && !is_decided).then_some(RefillWait::Upgrade);
-        }
         let others = topology.members.iter().filter(|member| member.id != *me && !member.is_given_up());
         let wait_for = |id: MemberId| match self.answers.get(&id) {
             Some((DataHealth::Damaged, _)) => Some(RefillWait::Damaged(id)),

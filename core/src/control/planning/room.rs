@@ -74,13 +74,13 @@ impl Room {
 
     /// Returns what to tell a member of this node's disk, if it is time to.
     pub fn news_for(&mut self, now: Micros, member: MemberId, current: &Current) -> Option<DiskUse> {
-        let own = self.disks.members.get(&current.me).filter(|_| current.topology.allows_protocol_7())?;
+        let own = self.disks.members.get(&current.me)?;
         self.news.take_answer(now, member).then(|| own.clone())
     }
 
     /// Returns what to tell all members of this node's disk, if it is time to.
     pub fn news_for_all(&mut self, now: Micros, current: &Current) -> Option<DiskUse> {
-        let own = self.disks.members.get(&current.me).filter(|_| current.topology.allows_protocol_7())?;
+        let own = self.disks.members.get(&current.me)?;
         self.news.take_announcement(now, own.space, current.topology.members.len()).then(|| own.clone())
     }
 

@@ -44,9 +44,6 @@ impl Setting {
         if let Some(zone) = wanted.iter().find(|zone| !is_there(zone)) {
             return departure::obstacle(format!("no member is in zone {zone:?}: see `kvorum node list`"));
         }
-        if !view.allows_protocol_7() {
-            return departure::obstacle("lead zones need peer protocol 7: finish the upgrade".into());
-        }
         departure::voters_obstacle(view, |id| view.liveness_of(id) == Liveness::Down)
     }
 
@@ -55,11 +52,10 @@ impl Setting {
         core::mem::discriminant(self) == core::mem::discriminant(other)
     }
 
-    /// Whether it would change anything, and all members would understand that.
+    /// Whether it would change anything.
     pub(in crate::control) fn is_open(&self, topology: &Topology) -> bool {
         !matches!(self, Setting::Libraries(new) if !new.follows(&topology.libraries))
             && !self.is_done(topology)
-            && (topology.allows_protocol_7() || matches!(self, Setting::KeyspaceEvents(_)))
     }
 
     pub(super) fn apply(&self, topology: &mut Topology) {

@@ -56,7 +56,6 @@ impl ShardingRequest {
             _ if !topology.is_single(self.keyspace) => {
                 format!("keyspace {id} is not single: it is sharded already")
             }
-            _ if !topology.allows_protocol_7() => "sharding needs peer protocol 7: finish the upgrade".into(),
             (_, Some(Sharding { keyspace: KeyspaceId(other), .. })) if other != id => format!(
                 "keyspace {other} is being sharded: finish that, or run `kvorum keyspace shard {other} --cancel`"
             ),

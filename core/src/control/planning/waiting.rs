@@ -33,7 +33,6 @@ impl RoomRequest {
     /// Whether it can be decided now, and would change anything.
     pub(super) fn is_open(&self, topology: &Topology) -> bool {
         match self.wish {
-            _ if !topology.allows_protocol_7() => false,
             Wish::Wait => self.unfinished(topology).next().is_some(),
             // New learners would take the votes from members that have them already, as a join would.
             Wish::Resume(_) => {

@@ -36,8 +36,6 @@ pub(crate) struct FolderCheck {
     has_topology: bool,
     /// Until when the start waits for answers; `None` once it does not any more.
     waits_until: Option<Micros>,
-    /// Until when the start on a folder of format 1 waits for the switch to journals.
-    switch_until: Option<Micros>,
     peers: VecMap<MemberId, Peer>,
     /// The newest own mark that is durable.
     durable: Option<StartMark>,
@@ -80,7 +78,6 @@ impl FolderCheck {
             is_new,
             has_topology: false,
             waits_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
-            switch_until: (!is_new).then_some(now + ANSWER_TIMEOUT),
             peers: VecMap::new(),
             durable: None,
             writing: None,
@@ -97,10 +94,6 @@ impl FolderCheck {
             (None, Some(_)) => Folder::Unchecked,
             (None, None) => Folder::Current,
         }
-    }
-    /// Whether requests should wait for the switch to journals. Those for strong keys are refused without it.
-    pub fn awaits_switch(&self) -> bool {
-        self.switch_until.is_some()
     }
     /// The start in which this folder was found to be an old copy, until the topology shows that.
     pub fn put_back(&self) -> Option<u64> {
@@ -165,7 +158,6 @@ impl FolderCheck {
             self.peers.insert(member.id, peer);
         }
         self.ask_at = now;
-        self.switch_until.take_if(|_| topology.has_journals());
     }
     /// Data or a vote was written to this folder.
     pub fn on_written(&mut self) {
@@ -261,7 +253,6 @@ impl FolderCheck {
         if self.waits_until.is_some_and(|until| until <= now || self.awaited().all(&is_silent)) {
             self.waits_until = None;
         }
-        self.switch_until.take_if(|until| *until <= now);
         if self.ask_at <= now && self.is_asking() {
             self.ask_at = now + ASK_EVERY;
             let members: Vec<MemberId> = self.to_ask().filter(|id| !is_down(*id)).collect();
@@ -279,7 +270,7 @@ impl FolderCheck {
     pub fn wake_at(&self) -> Option<Micros> {
         let asks = self.is_asking().then_some(self.ask_at);
         let writes = self.is_to_write().then_some(self.write_at);
-        [self.waits_until, self.switch_until, asks, writes].into_iter().flatten().min()
+        [self.waits_until, asks, writes].into_iter().flatten().min()
     }
 
     fn write_soon(&mut self, now: Micros) {

@@ -4,7 +4,6 @@
 use super::world::{Rates, Stop, World};
 use crate::base::{Micros, Now, Random};
 use crate::control::{Input, Notice};
-use crate::ring::Folder;
 use alloc::{format, vec::Vec};
 
 #[test]
@@ -20,19 +19,18 @@ fn three_nodes_become_a_cluster_in_a_second_and_a_half() {
 }
 
 #[test]
-fn an_upgraded_sole_member_serves_after_its_switch_or_soon_without_it() {
-    for is_full in [false, true] {
-        let mut world = World::new(1);
-        world.start_all(1);
-        world.run(1_000);
-        world.stop(0, Stop::Kill);
-        world.put_into_format_1(0);
+fn an_upgraded_sole_member_raises_the_protocol_once_its_disk_takes_that() {
+    let mut world = World::new(1);
+    world.start_all(1);
+    world.run(1_000);
+    world.stop(0, Stop::Kill);
+    world.put_into_format_1(0);
+    world.set_full(0, true);
+    world.start(0);
+    for (is_full, protocol) in [(true, 0), (false, 8)] {
         world.set_full(0, is_full);
-        world.start(0);
-        let took =
-            world.run_while(2_000, |world| world.view(0).is_none_or(|view| view.folder != Folder::Current));
-        assert!(took <= 510, "{took} ms");
-        assert_eq!(world.view(0).unwrap().topology.has_journals(), !is_full);
+        world.run(3_000);
+        assert_eq!(world.view(0).unwrap().topology.protocol, protocol);
     }
 }
 
@@ -45,7 +43,7 @@ fn a_majority_decides_the_switch_and_a_dead_member_follows_when_it_is_back() {
         world.stop(index, Stop::Kill);
         world.put_into_format_1(index);
     }
-    let has_switched = |world: &World, index| world.view(index).unwrap().topology.has_journals();
+    let has_switched = |world: &World, index| world.view(index).unwrap().topology.protocol > 0;
     world.start(2);
     world.run(3_000);
     assert!(!has_switched(&world, 2));

@@ -520,7 +520,7 @@ impl World {
                 }
                 // A node connects to each member that is new to it. Only a closed gate needs to hear that.
                 let before = self.nodes[index].view.replace(view.clone());
-                if view.allows_protocol_7() {
+                if view.topology.allows_protocol_8() {
                     return;
                 }
                 let has = |view: &View, store| view.topology.members.iter().any(|it| it.store == store);

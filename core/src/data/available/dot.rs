@@ -7,7 +7,7 @@ use crate::data::context::Context;
 use crate::data::store::key::is_hint;
 use crate::data::store::{StoredCell, TIMED};
 use crate::lsm::{self, Purpose};
-use crate::message::cell_bytes_max;
+use crate::message::CELL_BYTES_MAX;
 use crate::value::Expiry;
 use crate::version::{
     Actor, Body, Cell, Cover, ExpiryMark, Merged, Resolve, SIBLING_COUNT_MAX, SIBLING_COUNT_WARN, Sibling,
@@ -18,7 +18,6 @@ use bytes::Bytes;
 
 /// The values of a cell may grow to this size together. It is more than one value, and fits a frame.
 const SIBLINGS_BYTES_MAX: usize = 33 << 19;
-const _: () = assert!(SIBLINGS_BYTES_MAX < cell_bytes_max(false), "a put never needs pieces");
 
 /// Where this node stores a put, as a cell or as a hint, and what is there.
 #[derive(Clone, Copy)]
@@ -98,7 +97,7 @@ pub fn dot(cx: &mut Context, spec: &mut PutSpec, at: Target<'_>, may_stamp: bool
     if after > SIBLING_COUNT_MAX && after > before && !cx.has_bug(Bug::SiblingBoundIgnored) {
         return Dotted::TooManySiblings(before.min(255) as u8);
     }
-    if after > 1 && is_too_large(cx, spec, held_cell, &merged.cell) {
+    if after > 1 && is_too_large(spec, held_cell, &merged.cell) {
         return Dotted::TooManySiblings(before.min(255) as u8);
     }
     let dotted = write(cx, spec, at, merged.cell, winner.is_some());
@@ -111,11 +110,10 @@ pub fn dot(cx: &mut Context, spec: &mut PutSpec, at: Target<'_>, may_stamp: bool
 
 /// Whether a put would add to several values that are too large together. One that replaces more than it brings always passes.
 /// A restore brings siblings that have merged before, so it may go as far as a merge.
-fn is_too_large(cx: &Context, spec: &PutSpec, held: Option<&Cell>, new: &Cell) -> bool {
+fn is_too_large(spec: &PutSpec, held: Option<&Cell>, new: &Cell) -> bool {
     let is_restored =
         spec.context.as_ref().is_some_and(|seen| seen.iter().map(|dot| dot.actor).eq([Actor::RESTORE]));
-    let bytes_max =
-        if is_restored { cell_bytes_max(cx.view().allows_protocol_7()) } else { SIBLINGS_BYTES_MAX };
+    let bytes_max = if is_restored { CELL_BYTES_MAX } else { SIBLINGS_BYTES_MAX };
     let bytes =
         |cell: &Cell| cell.siblings().iter().filter_map(Sibling::value).map(|it| it.len()).sum::<usize>();
     bytes(new) > bytes_max && bytes(new) > held.map_or(0, bytes)

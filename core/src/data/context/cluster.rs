@@ -77,7 +77,7 @@ impl Context {
     }
     /// The partition of a user key of any keyspace, and the engine key under which its value lies here.
     pub fn stored_key(&self, keyspace: KeyspaceId, key: &[u8]) -> (PartitionId, Bytes) {
-        let Some(view) = self.view.as_ref().filter(|_| self.has_journals(keyspace)) else {
+        let Some(view) = self.view.as_ref().filter(|_| self.is_strong(keyspace)) else {
             return self.cell_key(keyspace, key);
         };
         let id = JournalId { partition: view.partition_of(keyspace, key), keyspace };
@@ -117,16 +117,11 @@ impl Context {
     pub fn is_strong(&self, id: KeyspaceId) -> bool {
         self.try_keyspace(id).is_some_and(|keyspace| keyspace.mode == Mode::Strong)
     }
-    /// Whether a keyspace is strong and served by journals. A cluster of format 1 has to decide on those first.
-    #[inline]
-    pub fn has_journals(&self, id: KeyspaceId) -> bool {
-        self.is_strong(id) && self.view().topology.has_journals()
-    }
     /// Whether a journal exists, and is this shard's. A peer may know another topology, or another number of shards.
     pub fn serves_journal(&self, id: JournalId) -> bool {
         self.view().partition(id.partition).is_some()
             && self.serves(id.partition)
-            && self.has_journals(id.keyspace)
+            && self.is_strong(id.keyspace)
     }
     /// Whether a journal serves no client: it has no slot, or the sharding of its keyspace is in a pause. A node can also fetch
     /// the step that retires a source before it has the view of the switch.

@@ -257,10 +257,7 @@ impl Context {
         if to == self.me {
             self.loopback.push_back((partition, message));
         } else if self.talks_to(to) {
-            match self.view().allows_protocol_7() {
-                true => self.bundles.add(&mut self.out, to, partition, message),
-                false => self.out.push(Output::Send { to, partition, message }),
-            }
+            self.bundles.add(&mut self.out, to, partition, message);
         }
     }
 

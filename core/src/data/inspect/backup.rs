@@ -95,7 +95,7 @@ impl BackupSource<'_> {
     pub fn heads(&mut self, partition: PartitionId) -> Vec<(KeyspaceId, Head)> {
         let (view, mut heads) = (self.view(), Vec::new());
         for keyspace in view.topology.keyspaces.iter().map(|keyspace| keyspace.id) {
-            if self.0.has_journals(keyspace) {
+            if self.0.is_strong(keyspace) {
                 heads.push((keyspace, self.0.store.head(JournalId { partition, keyspace })));
             }
         }

@@ -31,7 +31,7 @@ pub fn partition_sizes(cx: &Context, keyspace: KeyspaceId) -> Vec<PartitionSize>
     let Some(view) = cx.try_view() else { return Vec::new() };
     let size = |partition| {
         let id = JournalId { partition, keyspace };
-        if cx.has_journals(keyspace) && !cx.store.has_registers(id) {
+        if cx.is_strong(keyspace) && !cx.store.has_registers(id) {
             let totals = &cx.store.journal(id).state.summary.totals;
             return PartitionSize { partition, keys: totals.keys, bytes: Some(totals.bytes) };
         }
@@ -85,7 +85,7 @@ impl SizeScan {
         {
             return None;
         }
-        let (from, to) = match cx.has_journals(keyspace) && !cx.store.has_registers(id) {
+        let (from, to) = match cx.is_strong(keyspace) && !cx.store.has_registers(id) {
             true => {
                 (cx.store.record_key(id, &key_record(from_hash, b"")), cx.store.record_key(id, BEHIND_KEYS))
             }

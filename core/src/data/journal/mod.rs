@@ -273,7 +273,7 @@ impl Journals {
             | Message::Compare(_)
             | Message::Positions { .. } => self.paxos.on_message(cx, parts, from, since, message),
             // The sender knows a newer topology, and asks again.
-            _ if !cx.has_journals(keyspace) => {}
+            _ if !cx.is_strong(keyspace) => {}
 
             Message::Answer { .. } | Message::Declined { .. } | Message::Keys { .. }
                 if parts.forwarder.has_op(op) =>
@@ -351,8 +351,7 @@ impl Journals {
             }
             if op == 0 {
                 // The peer leads this journal, and says so again with its next list.
-                if cx.has_journals(keyspace)
-                    && cx.store.journal(from.id).state.promised.member == peer.member.0
+                if cx.is_strong(keyspace) && cx.store.journal(from.id).state.promised.member == peer.member.0
                 {
                     self.paxos.leadership.note_leader(from.id, peer.member, next_at);
                 }

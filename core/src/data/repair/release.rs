@@ -78,10 +78,8 @@ fn can_be_refilled(cx: &Context) -> bool {
     cx.partitions().filter(|partition| view.owns(*partition)).all(|partition| {
         let others = cx.partition(partition).owners.iter().filter(|owner| **owner != view.me).count();
         let (sources, enough) = sources(view, partition, cx.partition(partition));
-        // Only a topology with journals says whether owners that are being refilled may have had writes of their own.
-        let needed = if view.topology.has_journals() { enough.max(1) } else { enough.max(others) };
         let up = sources.iter().filter(|source| view.is_surely_up(**source)).count();
-        up >= needed.min(others)
+        up >= enough.max(1).min(others)
             && !view.topology.is_at_risk(partition)
             && !view.topology.is_merging(partition)
     })

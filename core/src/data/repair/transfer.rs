@@ -301,7 +301,7 @@ impl Transfer {
         let (mut sources, enough) = sources(view, partition, state);
         sources.retain(|source| !want.done.contains(source));
         if want.done.len() >= enough && !sources.iter().any(|source| is_needed(view, state, *source)) {
-            want.is_inheriting = view.topology.keyspaces.iter().any(|keyspace| cx.has_journals(keyspace.id));
+            want.is_inheriting = view.topology.keyspaces.iter().any(|keyspace| cx.is_strong(keyspace.id));
             if !want.is_inheriting {
                 self.sync_merged(cx, partition);
             }

@@ -37,8 +37,7 @@ impl Shard {
     }
     /// Its counters, with the gauges brought up to date.
     pub fn gauged(&self) -> Counters {
-        let has_pieces = self.cx.try_view().is_none_or(|view| view.allows_protocol_7());
-        let unsendable = self.cx.store.large_cells().unsendable(has_pieces);
+        let unsendable = self.cx.store.large_cells().unsendable();
         Counters { standing: self.standing(), unsendable, ..inspect::gauged(&self.cx) }
     }
 

@@ -1,11 +1,11 @@
-//! The cells that do not fit one frame. Merges can make them so large, and beyond a bound they cannot be sent at all.
+//! The cells that merges have made too large to be sent.
 //!
 //! Derived, and incomplete after a start: a cell is noted when it is written, or when a walk comes by.
 
 use super::key::place_of;
 use crate::base::{PartitionId, VecMap};
 use crate::data::io::LargeCell;
-use crate::message::cell_bytes_max;
+use crate::message::CELL_BYTES_MAX;
 use bytes::Bytes;
 
 /// Most cells that are noted. The largest ones stay.
@@ -19,7 +19,7 @@ impl LargeCells {
     /// Notes the present size of a cell; 0 if it is removed.
     #[inline]
     pub fn note(&mut self, cell_key: &Bytes, bytes: usize) {
-        if bytes > cell_bytes_max(false) {
+        if bytes > CELL_BYTES_MAX {
             self.add(cell_key, bytes);
         } else if !self.0.is_empty() {
             self.0.remove(cell_key);
@@ -39,10 +39,10 @@ impl LargeCells {
         self.0.retain(|cell_key, _| place_of(cell_key).is_some_and(|place| place.partition != partition));
     }
 
-    /// Returns the largest cell, if it cannot be sent.
-    pub fn unsendable(&self, has_pieces: bool) -> Option<LargeCell> {
+    /// Returns the largest of them.
+    pub fn unsendable(&self) -> Option<LargeCell> {
         let (cell_key, bytes) = self.0.iter().max_by_key(|(_, bytes)| **bytes)?;
-        let place = place_of(cell_key).filter(|_| *bytes > cell_bytes_max(has_pieces))?;
+        let place = place_of(cell_key)?;
         Some(LargeCell { keyspace: place.keyspace, key: place.key, bytes: *bytes as u64 })
     }
 }
@@ -57,14 +57,15 @@ mod tests {
     fn a_cell_counts_as_unsendable_until_it_shrinks_or_its_partition_goes() {
         let (mut cells, key) = (LargeCells::default(), cell_key(PartitionId(3), KeyspaceId(2), 7, b"doc"));
         cells.note(&key, 18 << 20);
-        assert_eq!(cells.unsendable(true), None);
-        assert_eq!(cells.unsendable(false).map(|it| (it.keyspace.0, it.key)), Some((2, "doc".into())));
+        assert_eq!(cells.unsendable(), None);
+        cells.note(&key, 128 << 20);
+        assert_eq!(cells.unsendable().map(|it| (it.keyspace.0, it.key)), Some((2, "doc".into())));
         cells.note(&key, 9);
-        assert_eq!(cells.unsendable(false), None);
+        assert_eq!(cells.unsendable(), None);
         cells.note(&key, 128 << 20);
         cells.drop_partition(PartitionId(4));
-        assert!(cells.unsendable(true).is_some());
+        assert!(cells.unsendable().is_some());
         cells.drop_partition(PartitionId(3));
-        assert_eq!(cells.unsendable(false), None);
+        assert_eq!(cells.unsendable(), None);
     }
 }

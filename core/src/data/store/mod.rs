@@ -87,7 +87,7 @@ use crate::base::{
     Sabotage, ShardIndex,
 };
 use crate::lsm::{self, BlockCache, Db, Lookup, Purpose, ScanRange, Ticket};
-use crate::message::cell_bytes_max;
+use crate::message::CELL_BYTES_MAX;
 use crate::storage::Storage;
 use crate::version::{Cell, Clock, Hlc};
 use actors::Actors;
@@ -385,7 +385,7 @@ impl Store {
     /// Notes a cell that a walk has read, if it is large. A write during that read is still in memory, and counts instead.
     #[inline]
     pub fn on_cell_read(&mut self, cell_key: &Bytes, cell: &Bytes) {
-        if cell.len() > cell_bytes_max(false) {
+        if cell.len() > CELL_BYTES_MAX {
             let bytes = self.peek(cell_key).map_or(cell.len(), |held| held.map_or(0, |held| held.len()));
             self.large_cells.note(cell_key, bytes);
         }

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! These records lie outside the journal's data, so no flush, scan, backup or total sees them. A copy gets
-//! all requests in its summary. The steps of peer protocol 6 list all too, and are applied like any other.
+//! all requests in its summary. Steps that were stored under peer protocol 6 list all too, and are applied like any other.
 
 use super::key::{JournalId, request_key};
 use crate::base::VecMap;

@@ -2,14 +2,12 @@
 
 use super::world::World;
 use crate::data::{Op, Reply};
-use crate::message::Protocols;
 use crate::value::Call;
 use alloc::{format, vec::Vec};
 
 /// Counts the messages that it takes to serve this command for 20 keys, which one member leads and is asked for
 /// in one turn.
-fn message_count(mut world: World, protocol: u16, name: &str, rest: &[&[u8]]) -> usize {
-    world.set_protocol(protocol);
+fn message_count(mut world: World, name: &str, rest: &[&[u8]]) -> usize {
     let keys = (0..).map(|number| format!("k{number}")).filter(|key| world.place(key).1[0] == 0);
     let keys: Vec<_> = keys.take(20).collect();
     keys.iter().for_each(|key| _ = world.put(0, 0, key));
@@ -27,16 +25,14 @@ fn message_count(mut world: World, protocol: u16, name: &str, rest: &[&[u8]]) ->
 }
 
 #[test]
-fn strong_writes_share_their_accepts_votes_and_commits_once_all_members_can_read_that() {
-    let count = |protocol| message_count(World::strong(3, 3), protocol, "set", &[b"value"]);
-    assert_eq!(count(Protocols::ALL.newest), 6);
-    assert!(count(Protocols::ALL.oldest) > 60);
+fn strong_writes_share_their_accepts_votes_and_commits() {
+    assert_eq!(message_count(World::strong(3, 3), "set", &[b"value"]), 6);
 }
 
 #[test]
 fn reads_share_one_question_and_one_answer_for_each_peer() {
     for world in [World::strong(3, 3), World::new(3, 3)] {
-        let count = message_count(world, Protocols::ALL.newest, "get", &[]);
+        let count = message_count(world, "get", &[]);
         assert!((2..=4).contains(&count), "{count}");
     }
 }

@@ -22,17 +22,14 @@ fn get(key: &str) -> Op {
 #[test]
 fn the_import_takes_the_newest_register_of_a_majority_and_then_the_registers_go() {
     let mut world = World::strong(3, 3);
-    world.set_journals(false);
     let (partition, owners) = world.place("{t}");
     let keys: Vec<String> = (0..20).map(|number| format!("{{t}}{number}")).collect();
     keys.iter().for_each(|key| world.store_register(&owners, key, 1, Some("old")));
     // The later proposer has missed a change and a deletion.
     world.store_register(&owners[1..], &keys[0], 2, Some("new"));
     world.store_register(&owners[1..], &keys[1], 2, None);
-    assert_matches!(ask(&mut world, owners[0], get(&keys[0])), Reply::Refused(Refusal::TryAgain(_)));
 
     world.set_up(owners[2], false);
-    world.set_journals(true);
     let read = [0, 1, 19].map(|number| {
         let Reply::Read(read) = ask(&mut world, owners[0], get(&keys[number])) else { panic!("no read") };
         read.cell.and_then(|cell| Some((cell.top().value()?.clone(), version_of(&cell).index)))
@@ -50,16 +47,13 @@ fn the_import_takes_the_newest_register_of_a_majority_and_then_the_registers_go(
 fn a_deletion_that_an_owner_has_missed_outlasts_garbage_collection_until_the_import() {
     for stale in 0..3 {
         let mut world = World::collecting(3, 3, Micros::from_secs(1)).into_strong(3);
-        world.set_journals(false);
         let (partition, mut owners) = world.place("price");
         owners.swap(0, stale);
         world.store_register(&owners, "price", 1, Some("1"));
         world.store_register(&owners[1..], "price", 2, None);
         // Rounds of garbage collection end before the import begins.
-        world.run(8_000);
         world.holds_back = |sent| matches!(sent.message, DataMessage::Journal(_));
-        world.set_journals(true);
-        world.run(8_000);
+        world.run(16_000);
         world.let_go();
         world.run(15_000);
         assert_eq!(ask(&mut world, owners[1], Op::Count { partition }), Reply::Count(0), "owner {stale}");
@@ -71,7 +65,6 @@ fn a_deletion_that_an_owner_has_missed_outlasts_garbage_collection_until_the_imp
 fn an_import_without_room_says_so_and_goes_on_when_there_is_some() {
     for count in [1, 3] {
         let mut world = World::strong(count, count as u8);
-        world.set_journals(false);
         let members: Vec<u16> = (0..count).collect();
         world.store_register(&members, "k", 1, Some("old"));
         let leave = |world: &mut World, free_bytes| {
@@ -79,7 +72,6 @@ fn an_import_without_room_says_so_and_goes_on_when_there_is_some() {
             members.iter().for_each(|member| world.context(*member).store.on_measured(space));
         };
         leave(&mut world, 100 << 20);
-        world.set_journals(true);
         world.run(5_000); // The voters are asked again only rarely by now.
         for op in [get("k"), Op::Delete { key: "k".into(), context: None, w: None }] {
             let reply = ask(&mut world, count - 1, op);
@@ -96,7 +88,6 @@ fn an_import_without_room_says_so_and_goes_on_when_there_is_some() {
 #[test]
 fn few_imports_are_under_way_and_stuck_ones_keep_no_others_waiting() {
     let mut world = World::strong(3, 3);
-    world.set_journals(false);
     let keys: Vec<_> = (0..40).map(|key| format!("k{key}")).collect();
     keys.iter().for_each(|key| world.store_register(&[0, 1, 2], key, 1, Some("1")));
     let count = |mut partitions: Vec<_>| {
@@ -108,10 +99,25 @@ fn few_imports_are_under_way_and_stuck_ones_keep_no_others_waiting() {
     let begun = |world: &World| count(world.held_back.iter().map(|sent| sent.partition).collect());
     // The members hear each other, and no import gets anywhere.
     world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(it) if !matches!(it.message, Message::Heartbeat(_) | Message::HeartbeatAck { .. }));
-    world.set_journals(true);
     world.run(1_500);
     assert_eq!(begun(&world), 8);
     world.run(10_000);
     assert!(filled > 16);
     assert_eq!(begun(&world), filled);
+}
+
+#[test]
+fn a_shard_serves_no_key_while_its_cluster_is_at_an_older_protocol() {
+    for mut world in [World::strong(3, 3), World::new(3, 3)] {
+        for protocol in [0, 6] {
+            world.set_protocol(protocol);
+            let reply = ask(&mut world, 0, get("k"));
+            assert_matches!(reply, Reply::Refused(Refusal::TryAgain(why)) if why.contains("older peer protocol"));
+        }
+        let waiting = world.ask(0, 0, get("k"));
+        world.run(10);
+        world.set_protocol(7);
+        world.run(500);
+        assert_matches!(world.reply(waiting), Some(Reply::Read(_)));
+    }
 }

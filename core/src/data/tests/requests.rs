@@ -4,7 +4,7 @@ use super::world::{Sent, World};
 use crate::base::{KeyspaceId, MemberId, Micros, PartitionId};
 use crate::data::store::key::request_key;
 use crate::data::{JournalId, Op, Reply};
-use crate::message::{DataMessage, JournalMessage as Message, JournalPacket, Protocols};
+use crate::message::{DataMessage, JournalMessage as Message, JournalPacket};
 use crate::storage::MemoryDisk;
 use crate::value::{Call, Command, Response, Transaction};
 use alloc::{boxed::Box, vec::Vec};
@@ -33,9 +33,8 @@ fn call(world: &mut World, at: u16, name: &str, words: &[&[u8]]) -> Response {
 }
 
 impl Story {
-    fn new(protocol: u16) -> Story {
+    fn new() -> Story {
         let mut world = World::strong(12, 3);
-        world.set_protocol(protocol);
         world.patience = Micros::from_secs(25);
         let (partition, owners) = world.place(KEY);
         let others: Vec<u16> = (0..12).filter(|member| !owners.contains(member)).collect();
@@ -96,7 +95,7 @@ impl Story {
 
 #[test]
 fn an_accept_is_as_large_after_twelve_nodes_have_written_as_after_three() {
-    let mut story = Story::new(Protocols::ALL.newest);
+    let mut story = Story::new();
     story.next_accept();
     let after_three = story.next_accept();
     story.write_at(3..9);
@@ -108,7 +107,7 @@ fn an_accept_is_as_large_after_twelve_nodes_have_written_as_after_three() {
 
 #[test]
 fn a_request_runs_once_although_its_owners_have_flushed_and_restarted() {
-    let mut story = Story::new(Protocols::ALL.newest);
+    let mut story = Story::new();
     story.world.context(story.owners[0]).store.compact();
     story.world.run(1_000);
     for owner in story.owners.clone() {
@@ -119,7 +118,7 @@ fn a_request_runs_once_although_its_owners_have_flushed_and_restarted() {
 
 #[test]
 fn a_request_runs_once_although_all_keys_were_removed_as_one_span() {
-    let mut story = Story::new(Protocols::ALL.newest);
+    let mut story = Story::new();
     story.world.make_single();
     let count = story.world.context(0).config().flush_keys_max;
     let keys: Vec<_> = (0..count).map(|number| alloc::format!("{{bh}}{number}")).collect();
@@ -136,7 +135,7 @@ fn a_request_runs_once_although_all_keys_were_removed_as_one_span() {
 
 #[test]
 fn a_request_runs_once_at_an_owner_that_has_taken_a_snapshot() {
-    let mut story = Story::new(Protocols::ALL.newest);
+    let mut story = Story::new();
     let owner = story.owners[1];
     story.world.run(2_000);
     story.world.restart_on(owner, MemoryDisk::default());
@@ -149,7 +148,7 @@ fn a_request_runs_once_at_an_owner_that_has_taken_a_snapshot() {
 
 #[test]
 fn a_request_runs_once_after_its_partition_has_moved_to_other_owners() {
-    let mut story = Story::new(Protocols::ALL.newest);
+    let mut story = Story::new();
     story.world.run(2_000);
     let new = story.others[6..].to_vec();
     story.move_to(&new);
@@ -158,18 +157,8 @@ fn a_request_runs_once_after_its_partition_has_moved_to_other_owners() {
 }
 
 #[test]
-fn steps_list_all_requests_until_the_upgrade_is_complete_and_none_is_forgotten_then() {
-    let mut story = Story::new(Protocols::ALL.oldest);
-    assert_eq!(story.next_accept().1, 3);
-    story.world.set_protocol(Protocols::ALL.newest);
-    assert_eq!(story.next_accept().1, 1);
-    story.world.restart_on(story.owners[0], story.world.snapshot(story.owners[0]));
-    assert_eq!(story.ask_again(story.owners[0]), Response::Integer(1));
-}
-
-#[test]
 fn old_requests_are_forgotten_with_their_records_and_still_do_not_run_again() {
-    let mut story = Story::new(Protocols::ALL.newest);
+    let mut story = Story::new();
     let Message::Request(request) = story.request.message.clone() else { unreachable!() };
     (0..12).for_each(|member| story.world.set_ahead(member, Micros::from_secs(3_600)));
     story.write_at(3..4);

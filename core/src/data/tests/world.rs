@@ -198,11 +198,6 @@ impl World {
             cx.store.put_record(Purpose::Adding, now, &cell_key, before.as_ref(), &record).unwrap();
         }
     }
-    /// Whether the members have switched to journals.
-    pub fn set_journals(&mut self, has_journals: bool) {
-        self.set_protocol(if has_journals { Protocols::ALL.newest } else { 0 });
-    }
-
     pub fn make_single(&mut self) {
         self.single = 1;
         self.publish();

@@ -389,13 +389,13 @@ impl Transport {
         self.note_large_work(through);
         self.tick_soon();
         let id = JournalId { partition, keyspace: packet.keyspace };
-        self.send_at_once(from, id, packet.op, Message::ChunkAck { through: through as u32, at: Some(now) });
+        self.send_at_once(from, id, packet.op, Message::ChunkAck { through: through as u32, at: now });
         whole
     }
 
-    fn on_chunk_ack(&mut self, lane: Lane, name: OpId, through: usize, at: Option<Micros>, ops: &mut OpIds) {
+    fn on_chunk_ack(&mut self, lane: Lane, name: OpId, through: usize, at: Micros, ops: &mut OpIds) {
         let (now, link) = (self.now, self.link_mut(lane));
-        if link.outgoing.on_ack(now, name, through, at.unwrap_or(now)) {
+        if link.outgoing.on_ack(now, name, through, at) {
             // With the last chunk the peer has all of them to store.
             link.contact.excuse_until(now + time_to_store(through));
             self.send_chunks(lane, ops);

@@ -80,8 +80,7 @@ impl Message {
                 numbers(w, 28, &[*offset, *total].map(u64::from));
                 return Some(bytes);
             }
-            Message::ChunkAck { through, at: None } => numbers(w, 29, &[u64::from(*through)]),
-            Message::ChunkAck { through, at: Some(at) } => numbers(w, 32, &[u64::from(*through), at.0]),
+            Message::ChunkAck { through, at } => numbers(w, 32, &[u64::from(*through), at.0]),
             Message::Nudge { through } => numbers(w, 1, &[*through]),
             Message::Read(all) => {
                 match all.len() {
@@ -186,10 +185,7 @@ impl Message {
                 }
             }
             Message::Fetch { from, cursor, bytes_max, page_bytes } => {
-                match page_bytes {
-                    None => numbers(w, 15, &[*bytes_max]),
-                    Some(bytes) => numbers(w, 31, &[u64::from(*bytes), *bytes_max]),
-                }
+                numbers(w, 31, &[u64::from(*page_bytes), *bytes_max]);
                 from.encode(w);
                 write_cursor(w, cursor);
             }
@@ -253,8 +249,7 @@ impl Message {
             26 => Message::Heartbeat(read_awaited(r)?),
             27 => Message::HeartbeatAck { busy_ms: r.varint_u32()?, missing: read_awaited(r)? },
             28 => Message::Chunk { offset: r.varint_u32()?, total: r.varint_u32()?, bytes: r.owned()? },
-            29 => Message::ChunkAck { through: r.varint_u32()?, at: None },
-            32 => Message::ChunkAck { through: r.varint_u32()?, at: Some(Micros(r.varint()?)) },
+            32 => Message::ChunkAck { through: r.varint_u32()?, at: Micros(r.varint()?) },
             1 => Message::Nudge { through: r.varint()? },
             2 => Message::Read(alloc::vec![Transaction::decode(r)?]),
             30 => Message::Read(read_transactions(r)?),
@@ -341,8 +336,8 @@ impl Message {
                 }
                 Message::ReadIndexReply(heads)
             }
-            tag @ (15 | 31) => Message::Fetch {
-                page_bytes: if tag == 31 { Some(r.varint_u32()?) } else { None },
+            31 => Message::Fetch {
+                page_bytes: r.varint_u32()?,
                 bytes_max: r.varint()?,
                 from: StepId::decode(r)?,
                 cursor: read_cursor(r)?,

@@ -80,8 +80,7 @@ fn samples() -> Vec<DataMessage> {
         Message::Heartbeat(awaited.clone()),
         Message::HeartbeatAck { missing: awaited, busy_ms: 200 },
         Message::Chunk { offset: 2, total: 9, bytes: text("part") },
-        Message::ChunkAck { through: 6, at: None },
-        Message::ChunkAck { through: 6, at: Some(Micros(7)) },
+        Message::ChunkAck { through: 6, at: Micros(7) },
         Message::Nudge { through: 5 },
         Message::Read(vec![transaction()]),
         Message::Read(vec![transaction(); 2]),
@@ -101,9 +100,8 @@ fn samples() -> Vec<DataMessage> {
             since: Epoch(7)
         }]),
         Message::ReadIndexReply(alloc::vec![(300, Ok(head)), (2, Err(RefusedWhy::NotOwner))]),
-        Message::Fetch { from: id, cursor: Some(text("")), bytes_max: u64::MAX, page_bytes: None },
-        Message::Fetch { from: id, cursor: None, bytes_max: 0, page_bytes: None },
-        Message::Fetch { from: id, cursor: None, bytes_max: 1, page_bytes: Some(1 << 20) },
+        Message::Fetch { from: id, cursor: Some(text("")), bytes_max: u64::MAX, page_bytes: 1 },
+        Message::Fetch { from: id, cursor: None, bytes_max: 1, page_bytes: 1 << 20 },
         Message::Page(Box::new(Page::Steps(vec![step])), History::default()),
         Message::Page(Box::new(Page::Gone), History::default().through(id)),
         Message::Page(

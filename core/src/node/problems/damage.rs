@@ -41,7 +41,6 @@ fn outlook(view: &View, name: &str) -> (String, Remedy) {
     }
     let Some(wait) = view.refill.wait else { return ("the others refill it".into(), Remedy::CheckDisk) };
     let remedy = match wait {
-        RefillWait::Upgrade => Remedy::FinishUpgradeToRefill,
         RefillWait::Damaged(_) => replace,
         RefillWait::Silent(id) => Remedy::CheckAddress(names(view, |member| member.id == id)),
         RefillWait::Scrubbing(_) => Remedy::CheckDisk,
@@ -53,7 +52,6 @@ fn outlook(view: &View, name: &str) -> (String, Remedy) {
 pub(super) fn reason(view: &View, wait: RefillWait) -> String {
     let name = |id| names(view, |member| member.id == id);
     match wait {
-        RefillWait::Upgrade => "the cluster has not switched to peer protocol 7 yet".into(),
         RefillWait::Damaged(id) => format!("the disk of {} has returned damaged data", name(id)),
         RefillWait::Silent(id) => format!("{} has not answered whether its data is intact", name(id)),
         RefillWait::Scrubbing(id) => format!("{} is still checking its own data", name(id)),

@@ -11,17 +11,12 @@ use alloc::{format, vec::Vec};
 const LOSS_COUNT_MAX: usize = 8;
 const LOSSES_IN_ZONE_MAX: usize = 2;
 
-/// One problem for each member that moves wait for. Before the gate a move cannot be put off, so it only stands still.
+/// One problem for each member that moves wait for.
 pub(super) fn waiting_moves(view: &View, facts: &Facts) -> Vec<Problem> {
     let topology = &*view.topology;
     let problem = |Member { id, name, .. }: &Member| {
         let missing_bytes = facts.disks.members.get(id).and_then(|disk| disk.missing_bytes);
-        let count = match missing_bytes {
-            Some(_) if !view.allows_protocol_7() => {
-                topology.partitions.iter().filter(|state| state.is_gained_by(*id)).count()
-            }
-            _ => topology.waiting_for(*id).count(),
-        };
+        let count = topology.waiting_for(*id).count();
         let message = format!("the move of {count} partitions to {name} waits: its disk lacks room");
         let remedy = Remedy::MakeRoomForMove {
             name: name.clone(),

@@ -273,7 +273,7 @@ fn a_key_that_cannot_be_sent_is_listed_without_its_name() {
 
 #[test]
 fn a_damaged_node_says_what_its_refill_waits_for() {
-    use crate::ring::RefillWait::{Damaged, Scrubbing, Silent, Upgrade};
+    use crate::ring::RefillWait::{Damaged, Scrubbing, Silent};
     let expect = |change: &dyn Fn(&mut View), reason: &str, step: &str| {
         let mut view = cluster(3);
         view.refill.is_damaged = true;
@@ -284,7 +284,6 @@ fn a_damaged_node_says_what_its_refill_waits_for() {
     };
     let other = MemberId(2);
     for (wait, reason, step) in [
-        (Upgrade, "not switched to peer protocol 7", "finish the upgrade"),
         (Damaged(other), "because the disk of n2 has returned", "replace the disk of n0"),
         (Silent(other), "n2 has not answered", "--peer of n2"),
         (Scrubbing(other), "n2 is still checking", "keep all other members running"),

@@ -46,20 +46,25 @@ pub(super) fn encode_rest(topology: &Topology, bytes: &mut Vec<u8>) {
     }
     w.varint(topology.named_keyspaces().count() as u64);
     for keyspace in topology.named_keyspaces() {
-        w.u8(keyspace.id.0);
-        w.u8(keyspace.n);
-        w.u8(keyspace.r);
-        w.u8(keyspace.w);
-        w.u8(match keyspace.resolve {
-            Resolve::Lww => 0,
-            Resolve::Siblings => 1,
-        });
-        w.u8(match keyspace.durability {
-            Durability::Always => 0,
-            Durability::Interval => 1,
-            Durability::Memory => 2,
-        });
+        encode_keyspace(keyspace, &mut w);
     }
+}
+
+/// All of a keyspace but its mode.
+pub(super) fn encode_keyspace(keyspace: &Keyspace, w: &mut Writer<'_>) {
+    w.u8(keyspace.id.0);
+    w.u8(keyspace.n);
+    w.u8(keyspace.r);
+    w.u8(keyspace.w);
+    w.u8(match keyspace.resolve {
+        Resolve::Lww => 0,
+        Resolve::Siblings => 1,
+    });
+    w.u8(match keyspace.durability {
+        Durability::Always => 0,
+        Durability::Interval => 1,
+        Durability::Memory => 2,
+    });
 }
 
 /// Reads on behind the first byte.
@@ -87,26 +92,30 @@ pub(super) fn decode(r: &mut Reader<'_>) -> Result<Topology, DecodeError> {
     }
     let mut keyspaces = Vec::new();
     for _ in 0..r.count(6)? {
-        keyspaces.push(Keyspace {
-            id: KeyspaceId(r.u8()?),
-            n: r.u8()?,
-            r: r.u8()?,
-            w: r.u8()?,
-            resolve: match r.u8()? {
-                0 => Resolve::Lww,
-                1 => Resolve::Siblings,
-                _ => return Err(r.error("a known way to resolve")),
-            },
-            durability: match r.u8()? {
-                0 => Durability::Always,
-                1 => Durability::Interval,
-                2 => Durability::Memory,
-                _ => return Err(r.error("a known durability")),
-            },
-            mode: Mode::Available,
-        });
+        keyspaces.push(decode_keyspace(r)?);
     }
     Ok(Topology { lineage, epoch, next_member, members, partitions, keyspaces, ..Topology::default() })
+}
+
+pub(super) fn decode_keyspace(r: &mut Reader<'_>) -> Result<Keyspace, DecodeError> {
+    Ok(Keyspace {
+        id: KeyspaceId(r.u8()?),
+        n: r.u8()?,
+        r: r.u8()?,
+        w: r.u8()?,
+        resolve: match r.u8()? {
+            0 => Resolve::Lww,
+            1 => Resolve::Siblings,
+            _ => return Err(r.error("a known way to resolve")),
+        },
+        durability: match r.u8()? {
+            0 => Durability::Always,
+            1 => Durability::Interval,
+            2 => Durability::Memory,
+            _ => return Err(r.error("a known durability")),
+        },
+        mode: Mode::Available,
+    })
 }
 
 pub(super) fn text(r: &mut Reader<'_>) -> Result<String, DecodeError> {

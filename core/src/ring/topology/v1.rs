@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn a_topology_has_the_bytes_of_format_1_only_if_somebody_leaves() {
-        let mut topology = (*fixture::view(3, 3).topology).clone();
+        let mut topology = fixture::of_format_0();
         let plain = bytes(&topology);
         assert_eq!(plain[0], 1);
         topology.members[1].leaving = true;

@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn a_topology_has_the_bytes_of_format_2_only_with_zones_or_successors() {
-        let mut topology = (*fixture::view(3, 3).topology).clone();
+        let mut topology = fixture::of_format_0();
         topology.members[0].leaving = true;
         let plain = bytes(&topology);
         assert_eq!(plain[0], 2);

@@ -41,7 +41,7 @@ mod tests {
 
     #[test]
     fn a_topology_has_the_bytes_of_format_3_only_if_a_strong_keyspace_is_not_as_born() {
-        let mut topology = (*fixture::view(3, 3).topology).clone();
+        let mut topology = fixture::of_format_0();
         assert_eq!((bytes(&topology)[0], topology.keyspaces[1].clone()), (1, Keyspace::strong(3)));
         topology.keyspaces[1].durability = Durability::Interval;
         let written = bytes(&topology);

@@ -32,7 +32,7 @@ mod tests {
 
     #[test]
     fn a_topology_has_the_bytes_of_format_4_only_if_it_has_users() {
-        let mut topology = (*fixture::view(3, 3).topology).clone();
+        let mut topology = fixture::of_format_0();
         assert_eq!(bytes(&topology)[0], 1);
         topology.users = b"ann".to_vec();
         let written = bytes(&topology);

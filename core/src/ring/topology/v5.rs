@@ -1,4 +1,5 @@
-//! Topologies of format 5: those of peer protocols 4 to 7.
+//! Topologies of format 5: those of peer protocols 4 to 7. Members hash a topology that they have decoded and encoded
+//! again, so the writer must give exactly the released bytes.
 //!
 //! ```text
 //!  ├ 6 ┼ as in format 4, behind its first byte ┼ more ┤
@@ -130,17 +131,11 @@ fn decode_rest(topology: &mut Topology, r: &mut Reader<'_>) -> Result<(), Decode
         }
         topology.waiting.push(WaitingMove { partition, target, receivers });
     }
-    if !topology.waiting.is_sorted_by(|a, b| a.partition < b.partition) {
-        return Err(r.error("waiting moves in order"));
-    }
     topology.former_copies = r.u8()?;
     for _ in 0..if r.remaining() > 0 { r.count(3)? } else { 0 } {
         let member = MemberId(r.u16()?);
         let address = core::str::from_utf8(r.bytes()?).map_err(|_| r.error("an address in UTF-8"))?;
         topology.cluster_ports.push((member, address.into()));
-    }
-    if !topology.cluster_ports.is_sorted_by(|a, b| a.0 < b.0) {
-        return Err(r.error("cluster ports in order"));
     }
     topology.spread = if r.remaining() > 0 { r.u16()? } else { 0 };
     if r.clone().u8() == Ok(LIBRARIES_MARK) {
@@ -156,8 +151,8 @@ fn decode_rest(topology: &mut Topology, r: &mut Reader<'_>) -> Result<(), Decode
 pub(super) fn decode(r: &mut Reader<'_>) -> Result<Topology, DecodeError> {
     let mut topology = v4::decode(r)?;
     topology.protocol = r.u16()?;
-    if !topology.has_journals() {
-        return Err(r.error("a peer protocol of 4 or later"));
+    if !(4..=7).contains(&topology.protocol) {
+        return Err(r.error("a peer protocol of 4 to 7"));
     }
     for _ in 0..r.count(2)? {
         topology.redundant.push(MemberId(r.u16()?));
@@ -165,9 +160,6 @@ pub(super) fn decode(r: &mut Reader<'_>) -> Result<Topology, DecodeError> {
     for partitions in [&mut topology.at_risk, &mut topology.merging] {
         for _ in 0..r.count(2)? {
             partitions.push(PartitionId(r.u16()?));
-        }
-        if !partitions.is_sorted_by(|a, b| a < b) {
-            return Err(r.error("partitions in order"));
         }
     }
     for _ in 0..r.count(11)? {
@@ -183,9 +175,6 @@ pub(super) fn decode(r: &mut Reader<'_>) -> Result<Topology, DecodeError> {
         for members in [&mut topology.voters, &mut topology.newcomers] {
             for _ in 0..r.count(2)? {
                 members.push(MemberId(r.u16()?));
-            }
-            if !members.is_sorted_by(|a, b| a < b) {
-                return Err(r.error("members in order"));
             }
         }
         topology.ancestors = Ancestor::decode_all(r)?;
@@ -218,13 +207,9 @@ mod tests {
     use crate::ring::{Placement, Stage, fixture};
     use alloc::vec;
 
-    fn plain() -> Topology {
-        Topology::clone(&fixture::view(3, 3).topology)
-    }
-
     #[test]
     fn a_topology_has_the_bytes_of_format_5_only_from_protocol_4_on() {
-        assert_eq!(fixture::bytes(&plain())[0], 1);
+        assert_eq!(fixture::bytes(&fixture::of_format_0())[0], 1);
         let topology = Topology {
             protocol: 4,
             redundant: vec![MemberId(2)],
@@ -234,7 +219,7 @@ mod tests {
             former_lineages: vec![6],
             recovered_epoch: Epoch(5),
             single: 4,
-            ..plain()
+            ..fixture::of_format_0()
         };
         let bytes = fixture::bytes(&topology);
         let tail: [&[u8]; 3] = [
@@ -247,7 +232,7 @@ mod tests {
 
     #[test]
     fn the_flag_of_learners_follows_the_whole_settings() {
-        let topology = Topology { protocol: 6, is_learning: true, ..plain() };
+        let topology = Topology { protocol: 6, is_learning: true, ..fixture::of_format_0() };
         let bytes = fixture::bytes(&topology);
         // Standalone, events, the count of limits, the keyspaces that evict at random, learning.
         assert!(bytes.ends_with(&[0, 0, 0, 0, 0, 0, 1]));
@@ -261,7 +246,7 @@ mod tests {
             lead_zones: vec!["a".into()],
             waiting: vec![WaitingMove { partition: PartitionId(5), target, receivers }],
             former_copies: 3,
-            ..plain()
+            ..fixture::of_format_0()
         };
         let bytes = fixture::bytes(&topology);
         assert!(
@@ -272,7 +257,7 @@ mod tests {
     #[test]
     fn the_ports_for_cluster_clients_come_last() {
         let cluster_ports = vec![(MemberId(2), "h:1".into())];
-        let topology = Topology { protocol: 7, cluster_ports, ..plain() };
+        let topology = Topology { protocol: 7, cluster_ports, ..fixture::of_format_0() };
         let bytes = fixture::bytes(&topology);
         assert!(bytes.ends_with(&[0, 0, 0, 1, 2, 0, 3, b'h', b':', b'1']));
     }
@@ -282,7 +267,7 @@ mod tests {
         let (libraries, libraries_epoch) = (fixture::loaded(&Libraries::default(), "c", 1), Epoch(9));
         let mut tail = vec![0, 0, 0, 255, 9]; // No cluster port, nothing spread, the mark, the epoch.
         libraries.encode(&mut Writer(&mut tail));
-        let mut topology = Topology { protocol: 7, libraries, libraries_epoch, ..plain() };
+        let mut topology = Topology { protocol: 7, libraries, libraries_epoch, ..fixture::of_format_0() };
         let rehearsal = Sharding { keyspace: KeyspaceId(3), stage: Stage::Rehearsing };
         for (sharding, end) in [(None, &[][..]), (Some(rehearsal), &[3, 0])] {
             topology.sharding = sharding;
@@ -294,7 +279,7 @@ mod tests {
     #[test]
     fn the_tokens_of_a_ring_are_the_last_of_the_settings() {
         for (is_learning, end) in [(false, &[][..]), (true, &[1])] {
-            let mut topology = Topology { protocol: 6, is_learning, ..plain() };
+            let mut topology = Topology { protocol: 6, is_learning, ..fixture::of_format_0() };
             topology.settings.placement = Placement::with_tokens(128);
             let bytes = fixture::bytes(&topology);
             assert!(bytes.ends_with(&[&[2, 0, 0, 0, 0, 0, 128, 0], end].concat()));

@@ -14,8 +14,11 @@ pub struct GateChecker {
 impl GateChecker {
     /// Judges the first view that has the raised protocol, and returns `None` for all others.
     pub fn on_view(&mut self, view: &View, hosts: &[Host]) -> Option<Result<(), String>> {
-        self.was_closed |= !view.allows_protocol_7();
-        if !view.allows_protocol_7() || core::mem::replace(&mut self.is_open, true) || !self.was_closed {
+        self.was_closed |= !view.topology.allows_protocol_8();
+        if !view.topology.allows_protocol_8()
+            || core::mem::replace(&mut self.is_open, true)
+            || !self.was_closed
+        {
             return None;
         }
         let is_old = |member: &&Member| !hosts.iter().any(|host| host.release.has_upgraded(member.store));
@@ -37,9 +40,9 @@ mod tests {
     #[test]
     fn the_gate_opens_after_the_last_node_and_an_earlier_raise_would_be_caught() {
         let lines = (0..3).map(|node| {
-            let (start, at) = (format!("at 0s protocol n{node} 5\nat 0s start n{node}\n"), 3 + 3 * node);
+            let (start, at) = (format!("at 0s protocol n{node} 7\nat 0s start n{node}\n"), 3 + 3 * node);
             format!(
-                "{start}at {at}s protocol n{node} 7\nat {at}s stop n{node} kill\nat {at}s start n{node}\n"
+                "{start}at {at}s protocol n{node} 8\nat {at}s stop n{node} kill\nat {at}s start n{node}\n"
             )
         });
         let mut script = Script::parse(&lines.collect::<String>()).unwrap();

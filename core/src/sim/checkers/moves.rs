@@ -1,7 +1,6 @@
 //! Checks what is promised while nodes come and go.
 //!
 //! - No move leaves a partition in fewer zones, as long as there are as many (C9). A node's zone counts from its first start.
-//!   If it is admitted during an upgrade, the zone counts once it is assigned, because protocol 6 cannot carry it.
 //! - A drain that is bound to a plan leaves at least the members that the plan has named (C9).
 //! - A move leaves room for clients, and ends once the placement fits (C12).
 
@@ -12,7 +11,7 @@ use crate::data::{Refusal, Reply};
 use crate::lsm::DiskState;
 use crate::ring::{Placement, Topology, zones};
 use crate::sim::cluster::Cluster;
-use crate::sim::options::{FaultLevels, Level};
+use crate::sim::options::FaultLevels;
 use crate::sim::script::NodeIndex;
 use alloc::{format, sync::Arc};
 
@@ -23,9 +22,6 @@ const LOW_MAX: Micros = Micros::from_millis(500);
 pub struct MoveChecker {
     /// The newest topology that any node has had.
     newest: Option<Arc<Topology>>,
-    /// The members with smaller numbers were admitted during an upgrade, or before it.
-    first_zoned_member: u16,
-    is_upgraded: bool,
     has_waited: bool,
     low_since: VecMap<NodeIndex, Micros>,
 }
@@ -50,14 +46,9 @@ impl MoveChecker {
             return;
         }
         self.has_waited |= !view.topology.waiting.is_empty();
-        // Only a run that kills nodes can upgrade them.
-        if cluster.options.faults.kills != Level::Off && !self.is_upgraded {
-            self.first_zoned_member = new.next_member;
-            self.is_upgraded = view.topology.allows_protocol_7();
-        }
         let is_before = |old: &Arc<Topology>| (old.lineage, old.epoch.0 + 1) == (new.lineage, new.epoch.0);
         if let Some(old) = self.newest.replace(new.clone()).filter(is_before) {
-            judge_zones(cluster, findings, (&old, new), self.first_zoned_member);
+            judge_zones(cluster, findings, &old, new);
             judge_plans(cluster, findings, &old, new);
         }
     }
@@ -92,20 +83,11 @@ impl MoveChecker {
     }
 }
 
-fn judge_zones(
-    cluster: &Cluster,
-    findings: &mut Findings,
-    (old, new): (&Topology, &Topology),
-    first_zoned_member: u16,
-) {
+fn judge_zones(cluster: &Cluster, findings: &mut Findings, old: &Topology, new: &Topology) {
     let zone_of = |id: &MemberId| {
         let Some(member) = new.member(*id).or(old.member(*id)) else { return "" };
         let started = || cluster.hosts.iter().find(|host| host.name == member.name)?.first_zone.as_deref();
-        if member.zone.is_empty() && id.0 >= first_zoned_member {
-            started().unwrap_or_default()
-        } else {
-            &member.zone
-        }
+        if member.zone.is_empty() { started().unwrap_or_default() } else { &member.zone }
     };
     if new.members.iter().all(|member| zone_of(&member.id).is_empty()) {
         return;

@@ -72,7 +72,6 @@ fn judge(cluster: &Cluster, findings: &mut Findings, at: NodeIndex, deed: Deed) 
         Some(other) => {
             Err(format!("{at} {deed}, although {}, another owner, has damaged tables too", other.index))
         }
-        None if !view.allows_protocol_7() => Err(format!("{at} {deed} before it could ask the other owners")),
         None => Ok(()),
     };
     findings.judge(Check::Refills, cluster.now, Some(verdict));

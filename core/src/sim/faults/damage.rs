@@ -6,7 +6,7 @@ use crate::base::{Micros, Random};
 use crate::message::Protocols;
 use crate::ring::Mode;
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, Line, NodeIndex, RELEASE_BEFORE, Script, Strain};
+use crate::sim::script::{Action, Line, NodeIndex, Script, Strain};
 use crate::version::Resolve;
 use alloc::vec::Vec;
 
@@ -19,8 +19,8 @@ enum Scene {
     One,
     /// One node is damaged, while nodes also crash, pause and are cut off.
     OneAmongFaults,
-    /// One node is damaged, while the first one still runs the release before.
-    OneBeforeGate,
+    /// One node is damaged, while the first one is stopped for its upgrade.
+    OneDuringUpgrade,
     /// Two nodes are damaged at once.
     Two,
     /// Two nodes are damaged at once, and one of them restarts.
@@ -32,7 +32,7 @@ enum Scene {
 impl Scene {
     const ALL: [Scene; 6] = {
         use Scene::*;
-        [One, Two, OneAmongFaults, TwoWithRestart, OneBeforeGate, SecondIsLate]
+        [One, Two, OneAmongFaults, TwoWithRestart, OneDuringUpgrade, SecondIsLate]
     };
 
     /// Each scene has an even seed and an odd one, so it comes in both modes.
@@ -73,18 +73,18 @@ pub(crate) fn script(options: &Options) -> Script {
     let mut random = Random::named(options.seed, "damage");
     let mut nodes: Vec<NodeIndex> = (0..options.nodes).map(NodeIndex).collect();
     random.shuffle(&mut nodes);
-    nodes.retain(|node| scene != Scene::OneBeforeGate || node.0 != 0);
+    nodes.retain(|node| scene != Scene::OneDuringUpgrade || node.0 != 0);
     let mut span = |low_ms, high_ms| Micros::from_millis(random.between(low_ms, high_ms));
     let (damage, at) = (|node| Action::Strain(Strain::Damage(node)), FAULTS_AT + span(500, 1_500));
     script.push(at, damage(nodes[0]));
     match scene {
         Scene::One | Scene::OneAmongFaults => {}
-        Scene::OneBeforeGate => {
+        Scene::OneDuringUpgrade => {
             let install = |protocol| Action::Strain(Strain::Protocol(NodeIndex(0), protocol));
             let upgraded = at + span(3_000, 5_000);
-            script.lines.insert(0, Line { at: Micros(0), action: install(RELEASE_BEFORE) });
+            script.lines.insert(0, Line { at: Micros(0), action: install(Protocols::ALL.oldest) });
             script.push(upgraded, install(Protocols::ALL.newest));
-            script.push(upgraded, Action::Kill(NodeIndex(0)));
+            script.push(at, Action::Kill(NodeIndex(0)));
             script.push(upgraded + span(10, 300), Action::Start(NodeIndex(0)));
         }
         Scene::Two => script.push(at, damage(nodes[1])),
@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_node_is_refilled_although_its_damage_has_made_it_refuse_writes() {
-        assert!(Mark::StuckStoreEmptied.is_hit_by(|| finish(&mut world_of(9, Scene::OneBeforeGate).0)));
+        assert!(Mark::StuckStoreEmptied.is_hit_by(|| finish(&mut world_of(9, Scene::OneDuringUpgrade).0)));
     }
 
     #[test]
@@ -200,11 +200,11 @@ mod tests {
     }
 
     #[test]
-    fn before_the_gate_a_damaged_node_waits_and_says_why() {
-        let (mut world, damaged) = world_of(8, Scene::OneBeforeGate);
-        run_to_line(&mut world, |action| matches!(action, Action::Kill(_)));
+    fn while_a_member_is_down_a_damaged_node_waits_and_says_why() {
+        let (mut world, damaged) = world_of(8, Scene::OneDuringUpgrade);
+        run_to_line(&mut world, |action| matches!(action, Action::Strain(Strain::Protocol(_, 8))));
         let said = problems(&world, damaged[0]);
-        assert!(said.contains("waits, because the cluster has not switched to peer protocol 7"), "{said}");
+        assert!(said.contains("n0"), "{said}");
         assert_eq!(world.counts().of(Check::Refills), 0);
         finish(&mut world);
         assert!(world.counts().of(Check::Refills) > 1 && !has_damaged_tables(&world, damaged[0]));

@@ -197,32 +197,46 @@ impl Draft<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::script::RELEASE_BEFORE;
-    use crate::sim::{Profile, run};
+    use crate::sim::{Profile, World, run};
     use alloc::string::String;
 
-    /// Runs a calm seed on the balanced placement. Before the gate a node joins without its zone, and no move can wait.
-    fn violation(seed: u64, is_gate_open: bool) -> String {
-        let (options, mut script) = Profile::named("moves").unwrap().draw(seed);
+    /// A calm run of that scene, on the balanced placement.
+    fn drawn(scene: Scene) -> (Options, Script) {
+        let draw = |seed| Profile::named("moves").unwrap().draw(seed);
+        let mut runs = (0..).filter(|seed| Scene::of(*seed) == scene).map(draw);
+        let (options, mut script) = runs.find(|(options, _)| options.faults == FaultLevels::NONE).unwrap();
         script.lines.retain(|line| !matches!(line.action, Action::Strain(Strain::Ring(_))));
-        for node in (0..options.node_count()).map(NodeIndex).filter(|_| !is_gate_open) {
-            let action = Action::Strain(Strain::Protocol(node, RELEASE_BEFORE));
-            script.lines.insert(0, Line { at: Micros(0), action });
-        }
+        (options, script)
+    }
+
+    fn violations((options, script): (Options, Script)) -> String {
         run(options, script).violations.into_iter().map(|it| it.text).collect()
     }
 
     #[test]
     fn the_checker_of_zones_fails_when_nodes_join_without_theirs() {
-        assert_eq!(violation(0, true), "");
-        let found = violation(0, false);
+        let (options, mut script) = drawn(Scene::Growth);
+        assert_eq!(violations((options.clone(), script.clone())), "");
+        script.lines.retain(|line| !matches!(line.action, Action::Zone(NodeIndex(3..), _)));
+        let mut world = World::new(options, script.clone());
+        for line in &script.lines {
+            if let Action::Start(NodeIndex(joiner @ 3..)) = line.action {
+                world.run_until(line.at + Micros(1));
+                let hosts = &mut world.cluster.hosts;
+                hosts[usize::from(joiner)].first_zone = hosts[usize::from(joiner % 3)].first_zone.clone();
+            }
+        }
+        world.run_until(script.lines.last().unwrap().at);
+        let found: String = world.violations().iter().map(|it| it.text.as_str()).collect();
         assert!(found.contains("has moved from 3 zones to 2"), "{found}");
     }
 
     #[test]
-    fn the_checker_of_moves_fails_when_a_move_without_room_keeps_joiners_out() {
-        assert_eq!(violation(2, true), "");
-        let found = violation(2, false);
-        assert!(found.contains("has not been admitted"), "{found}");
+    fn the_checker_of_moves_fails_when_a_joiner_without_room_stays() {
+        let (options, mut script) = drawn(Scene::SmallJoiner);
+        assert_eq!(violations((options.clone(), script.clone())), "");
+        script.lines.retain(|line| !matches!(line.action, Action::Drain(_)));
+        let found = violations((options, script));
+        assert!(found.contains("still move or wait"), "{found}");
     }
 }

@@ -9,9 +9,6 @@ use core::fmt;
 /// Whether this build simulates backups and sharding. The npm package offers neither, and its module has a limit on its size.
 pub(crate) const HAS_SERVER_PROFILES: bool = !cfg!(target_family = "wasm");
 
-/// The number that stands for the release before in [`Strain::Protocol`]. Released scripts say 5 for that, and 6
-/// for the present build, so these do not follow the protocols.
-pub(crate) const RELEASE_BEFORE: u16 = 5;
 /// Most writes of a burst, and most journals of the steady clients.
 const COUNT_MAX: u32 = 10_000;
 /// Healing does not end long turns, so they must stay well below the timeouts of a node.
@@ -69,7 +66,7 @@ pub enum Strain {
     Turns(u32),
     /// The clients of single keys have this habit.
     Clients(Habit),
-    /// From its next start on, a node plays the release before if the number is 5, and this build if it is higher.
+    /// From its next start on, a node speaks up to this peer protocol. With the oldest one it plays the release before.
     Protocol(NodeIndex, u16),
     /// The steady clients write so many keys that do not compress, always the same ones.
     Fill(u32),
@@ -151,7 +148,7 @@ impl Strain {
             }
             ("protocol", [node, number])
                 if let Ok(number) = number.parse()
-                    && (RELEASE_BEFORE..=Protocols::ALL.newest).contains(&number) =>
+                    && (Protocols::ALL.oldest..=Protocols::ALL.newest).contains(&number) =>
             {
                 Strain::Protocol(parse_node(node)?, number)
             }

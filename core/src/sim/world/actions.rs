@@ -4,10 +4,11 @@ use super::World;
 use crate::base::Micros;
 use crate::base::trace::Kind;
 use crate::control::Leave;
+use crate::message::Protocols;
 use crate::ring::Mode;
 use crate::sim::checkers::{Check, ends_order};
 use crate::sim::cluster::{Arrival, Event, Host, Leaving, Way, leave_little, leave_room};
-use crate::sim::script::{Action, DiskMood, NodeIndex, RELEASE_BEFORE, Strain};
+use crate::sim::script::{Action, DiskMood, NodeIndex, Strain};
 use crate::sim::verdict::Checker;
 
 impl World {
@@ -153,7 +154,7 @@ impl World {
             Strain::Settled => self.checkers.keys.demand_settled(&self.cluster, &mut self.findings),
             Strain::Turns(micros) => self.gathering = Micros(u64::from(micros)),
             Strain::Protocol(node, number) if let Some(host) = self.cluster.host(node) => {
-                host.release.is_older_installed = number == RELEASE_BEFORE
+                host.release.is_older_installed = number == Protocols::ALL.oldest
             }
             Strain::LeadZone(node, zone) => self.ask_for_lead_zone(node, zone),
             Strain::Room(node, bytes) if let Some(host) = self.cluster.host(node) => {

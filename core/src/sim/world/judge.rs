@@ -153,7 +153,8 @@ impl World {
             }
         }
         let is_upgraded = |store| self.cluster.hosts.iter().any(|host| host.release.has_upgraded(store));
-        if !first.allows_protocol_7() && first.topology.members.iter().all(|member| is_upgraded(member.store))
+        if !first.topology.allows_protocol_8()
+            && first.topology.members.iter().all(|member| is_upgraded(member.store))
         {
             return Some("all members are upgraded, and the protocol is not raised".into());
         }

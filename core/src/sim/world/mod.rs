@@ -294,7 +294,7 @@ impl World {
                 // A message implies a connection. Its hello matters only until the protocol is raised.
                 let host = &self.cluster.hosts[usize::from(at.0)];
                 let awaits_hello = |view: &Arc<View>| {
-                    !view.allows_protocol_7()
+                    !view.topology.allows_protocol_8()
                         && view.topology.members.iter().any(|it| it.store == hello.store)
                 };
                 if host.view().is_some_and(awaits_hello) && host.hellos.get(&from) != Some(&hello) {

@@ -121,10 +121,7 @@ impl World {
             | Remedy::CorrectWrongClock
             | Remedy::CheckClocksOrMove => {}
             // The script says which machines there are, and which release they run.
-            Remedy::AddRoom { .. }
-            | Remedy::AddNode
-            | Remedy::MoveToMorePartitions
-            | Remedy::FinishUpgradeToRefill => {}
+            Remedy::AddRoom { .. } | Remedy::AddNode | Remedy::MoveToMorePartitions => {}
             // Only a server has these problems.
             Remedy::FinishUpgrade
             | Remedy::CorrectFile

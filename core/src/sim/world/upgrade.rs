@@ -1,5 +1,5 @@
-//! Writes the disks that a stopped cluster of format 1 has left, for a run that begins with an upgrade: a topology without an
-//! topology, and strong keys in registers. A minority of the owners of each key has missed its last change.
+//! Writes the disks that a stopped cluster of format 1 has left, for a run that begins with an upgrade: a topology without a
+//! protocol, and strong keys in registers. A minority of the owners of each key has missed its last change.
 
 use super::World;
 use crate::base::{Kept, MemberId, Micros, PartitionId, Random, ShardIndex};

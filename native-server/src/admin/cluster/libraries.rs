@@ -8,9 +8,7 @@ use crate::admin::http::response::{bad, problem};
 use crate::admin::state::Admin;
 use crate::api::libraries::ListedLibrary;
 use crate::command::rights::no_member;
-use crate::command::{
-    CommandError, LibraryCommand, LibraryRequest, LibrarySource, check_gate, refusal_message,
-};
+use crate::command::{CommandError, LibraryCommand, LibraryRequest, LibrarySource, refusal_message};
 use crate::shared::access::{Actor, random};
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -135,7 +133,6 @@ fn is_repetition(admin: &Admin, change: &LibraryChange, error: &LibraryError) ->
 /// Returns libraries that have every change that was acknowledged so far. A node that is cut off gets an error.
 async fn current_libraries(admin: &Admin) -> Result<Arc<Libraries>, CommandError> {
     let view = view_of(admin)?;
-    check_gate(&view)?;
     let (keyspace, probe) =
         library_fence::probe(&view).ok_or_else(|| err("functions need a strong database"))?;
     if let Reply::Refused(refusal) = admin.ask_one(keyspace, probe).await {

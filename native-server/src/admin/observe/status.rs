@@ -39,9 +39,6 @@ pub struct Local {
     bytes: Option<u64>,
     #[serde(default)]
     uncollected_seconds: u64,
-    /// The latest format of topologies that it reads; builds that do not say so read 0.
-    #[serde(default)]
-    topology_format: u32,
     /// Its disk has returned damaged data, and it was not refilled since.
     #[serde(default)]
     pub damaged: bool,
@@ -139,7 +136,6 @@ pub async fn describe(admin: &Admin, is_brief: bool) -> Local {
         tombstones: 0,
         bytes: Some(0),
         uncollected_seconds: 0,
-        topology_format: Topology::FORMAT_LATEST.0,
         damaged: admin.shared.view().is_some_and(|view| view.refill.is_damaged),
         refusing: None,
         problems: own.into_iter().map(|problem| Reported::by(name, problem)).collect(),
@@ -254,7 +250,7 @@ async fn cluster(admin: &Admin, view: &View, own: Local, is_brief: bool) -> Stat
         placement: view.topology.settings.placement.name().into(),
         tokens: view.topology.settings.placement.token_count(),
         lead_zones: view.topology.lead_zones.clone(),
-        protocol: view.topology.has_journals().then_some(view.topology.protocol),
+        protocol: Some(view.topology.protocol).filter(|protocol| *protocol > 0),
         protocol_waits_for: awaited.into_iter().map(name).collect(),
         keyspaces: topology.named_keyspaces().cloned().collect(),
         databases: topology.keyspaces.clone(),

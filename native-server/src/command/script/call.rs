@@ -42,11 +42,9 @@ const IS_READ_ONLY: u8 = 1;
 const SPEAKS_RESP3: u8 = 2;
 const IS_RESTRICTED: u8 = 4;
 const ONLY_COMPILES: u8 = 8;
-/// Always set. Without it an owner of protocol 6 refuses `SELECT`, `INFO`, `PUBSUB`, `FLUSHDB` and `RANDOMKEY`.
-const HAS_PROTOCOL_6: u8 = 16;
+// Nodes of format 5 always set 16, which means nothing.
 /// With [`ONLY_COMPILES`]: the client's node has kept the script.
 const IS_LOADED: u8 = 32;
-/// Only behind the gate of protocol 7.
 const CATCHES_OTHER_KEYS: u8 = 64;
 
 /// What a call runs.
@@ -84,7 +82,6 @@ impl Invocation<'_> {
         let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
         let flags = flag(self.is_read_only, IS_READ_ONLY)
             | flag(self.protocol == Protocol::V3, SPEAKS_RESP3)
-            | HAS_PROTOCOL_6
             | flag(self.catches_other_keys, CATCHES_OTHER_KEYS)
             | flag(self.user.is_some(), IS_RESTRICTED);
         let head = [&[flags], self.user.unwrap_or_default().as_bytes()].concat();
@@ -197,7 +194,7 @@ impl Lua<'_> {
 
 /// Returns the error for a call that the flags of its function forbid.
 fn objection(function: &Function, call: &value::Script, flags: u8) -> Option<&'static str> {
-    // Functions exist only behind the gate, where this flag marks the clients of the cluster port.
+    // This flag marks the clients of the cluster port.
     if function.refuses_cluster() && flags & CATCHES_OTHER_KEYS != 0 {
         Some("ERR Can not run script on cluster, 'no-cluster' flag is set.")
     } else if function.only_reads() || !call.only_reads {

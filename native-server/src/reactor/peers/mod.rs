@@ -244,8 +244,7 @@ impl Peers {
         self.message_count += message.id_count() - 1;
         let is_bulk = Purpose::of(message) == Purpose::Bulk && self.bulk.reaches(to);
         let links = if is_bulk { &mut self.bulk } else { &mut self.links };
-        let has_pieces = cx.view.as_ref().is_some_and(|view| view.allows_protocol_7());
-        let is_queued = links.send(cx.now.mono, to, id, message, has_pieces);
+        let is_queued = links.send(cx.now.mono, to, id, message);
         self.count_sent(cx, id, u32::from(to.0), message, is_queued);
     }
 

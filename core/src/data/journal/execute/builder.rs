@@ -65,8 +65,6 @@ pub struct StepBuilder {
     request_bytes: u64,
     /// So many of them had no room for their answers, and will be asked again.
     repeated_count: usize,
-    /// Whether answers say which transactions were long. Only a job runs such ones.
-    tells_long: bool,
     /// What the meter showed at its first transaction.
     began_at: Option<Micros>,
     /// A transaction was left to another step, because it would have waited for the disk.
@@ -158,7 +156,6 @@ impl StepBuilder {
             transaction_count: 0,
             request_bytes: 0,
             repeated_count: 0,
-            tells_long: is_job && cx.view().allows_protocol_7(),
             began_at: None,
             has_missed: false,
         }
@@ -214,7 +211,8 @@ impl StepBuilder {
             }
             let step_bytes = draft.latest().bytes;
             draft.response_index.transaction = answers.verdicts.len();
-            let began_at = self.tells_long.then(|| draft.budget.time());
+            // Only a job runs long transactions.
+            let began_at = self.is_job.then(|| draft.budget.time());
             let Some(verdict) = self.run(request, number, transaction, draft, interpreter) else { break };
             let (bytes, set) = (verdict.message_bytes(), draft.latest());
             let has_changed = matches!(verdict, Verdict::Done(_)) && set.bytes > 0;

@@ -22,8 +22,6 @@ pub struct Remembering {
     earlier: LastRequests,
     answered: SmallVec<(Actor, Hlc), 3>,
     wall_ms: u64,
-    /// An owner that speaks protocol 6 remembers only what the last step lists.
-    lists_all: bool,
 }
 
 impl Remembering {
@@ -34,7 +32,6 @@ impl Remembering {
             earlier: journal.requests.clone(),
             answered: SmallVec::new(),
             wall_ms: cx.wall_ms(),
-            lists_all: !cx.view().allows_protocol_7(),
         }
     }
 
@@ -63,6 +60,6 @@ impl Remembering {
         if !self.answered.is_empty() {
             self.summary.requests = self.answered;
         }
-        if self.lists_all { self.summary.with_earlier(self.earlier.iter()) } else { self.summary }
+        self.summary
     }
 }

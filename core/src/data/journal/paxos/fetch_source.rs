@@ -11,8 +11,6 @@ use crate::message::{RefusedWhy, StepId};
 use alloc::boxed::Box;
 use bytes::Bytes;
 
-/// The size of a page if the follower names none, as protocol 6 allows.
-const DEFAULT_PAGE_BYTES: u32 = 256 << 10;
 /// Most records or steps of a page. The follower stores them in one turn.
 const PAGE_COUNT_MAX: u32 = 16_384;
 /// No client waits for a follower that lacks more steps, so they are read in the background.
@@ -41,7 +39,7 @@ impl FetchSource {
         to: ReplyTo,
         from: StepId,
         cursor: Option<Bytes>,
-        (bytes_max, page_bytes): (u64, Option<u32>),
+        (bytes_max, page_bytes): (u64, u32),
     ) {
         if has_void_data(cx) {
             return to.refuse(cx, RefusedWhy::Refilling);
@@ -55,7 +53,7 @@ impl FetchSource {
             return to.refuse(cx, RefusedWhy::DiskFull);
         }
         let count = cx.config().page_cells_max.min(PAGE_COUNT_MAX);
-        let bytes = page_bytes.unwrap_or(DEFAULT_PAGE_BYTES).clamp(1, cx.config().catch_up.page_bytes_max);
+        let bytes = page_bytes.clamp(1, cx.config().catch_up.page_bytes_max);
         let lacking_count = cx.store.journal(to.id).applied().index.saturating_sub(from.index);
         match cx.store.begin_page(to.id, from, cursor.as_deref(), (count, bytes)) {
             Ok((read, range)) if cursor.is_some() || lacking_count > URGENT_COUNT_MAX => {

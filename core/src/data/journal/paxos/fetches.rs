@@ -71,7 +71,6 @@ impl Fetches {
         self.by_journal.insert(id, op);
         self.in_flight.insert(op, InFlight { id, source, sent_at: now, page_bytes, cursor: cursor.clone() });
         cx.arm_timeout(PartId::Journal, op, FETCH_TIMEOUT);
-        let page_bytes = Some(page_bytes);
         cx.send_journal(id, source, op, Message::Fetch { from, cursor, bytes_max, page_bytes });
     }
 

@@ -125,7 +125,7 @@ impl Lag {
         for partition in cx.partitions().filter(|it| !old.is_some_and(|old| old.owns(*it))) {
             for keyspace in view.topology.keyspaces.iter().map(|keyspace| keyspace.id) {
                 let id = JournalId { partition, keyspace };
-                if cx.has_journals(keyspace) && !is_unused(cx, id) && self.fall_behind(cx, id) {
+                if cx.is_strong(keyspace) && !is_unused(cx, id) && self.fall_behind(cx, id) {
                     // Earlier answers may be from before the absence.
                     self.behind.get_mut(id).round = Round::default();
                 }

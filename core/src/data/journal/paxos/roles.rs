@@ -604,7 +604,7 @@ impl<M: StateMachine> Paxos<M> {
         }
         for (partition, keyspace, step) in steps {
             let id = JournalId { partition, keyspace };
-            if group_of(partition) == group && cx.owns(partition) && cx.has_journals(keyspace) {
+            if group_of(partition) == group && cx.owns(partition) && cx.is_strong(keyspace) {
                 self.follower.note_position(cx, ReplyTo { id, ..from }, step, false);
                 self.on_commit(cx, machine, ReplyTo { id, ..from }, step, 0);
                 if cx.store.journal(id).state.kept_count > 0 {

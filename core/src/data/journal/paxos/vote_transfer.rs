@@ -84,7 +84,7 @@ impl VoteTransfer {
         let (view, now, mut inherited) = (cx.view().clone(), cx.now().mono, Inherited::All);
         for keyspace in view.topology.keyspaces.iter().map(|keyspace| keyspace.id) {
             let id = JournalId { partition, keyspace };
-            if !cx.has_journals(keyspace) || is_unused(cx, id) || cx.has_bug(Bug::VotesNotInherited) {
+            if !cx.is_strong(keyspace) || is_unused(cx, id) || cx.has_bug(Bug::VotesNotInherited) {
                 continue;
             }
             for &source in sources {

@@ -434,7 +434,7 @@ fn a_new_owner_gets_no_step_that_the_sole_owner_has_not_synced() {
         from: StepId::default(),
         cursor: Some(Bytes::new()),
         bytes_max: u64::MAX,
-        page_bytes: None,
+        page_bytes: 256 << 10,
     };
     assert_eq!(cluster.ask(1, 0, fetch.clone()), [Message::Refused(RefusedWhy::Overloaded)]);
 

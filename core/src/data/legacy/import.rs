@@ -55,9 +55,6 @@ pub fn import_step(cx: &Context, id: JournalId, name: Ballot, pages: &[RegisterP
 /// Returns the next journals to import of which this node holds registers. An import counts as under way
 /// while its journal is paused.
 pub fn due_imports(cx: &Context, paused_until: &dyn Fn(JournalId) -> Micros) -> Vec<JournalId> {
-    if !cx.view().topology.has_journals() {
-        return Vec::new();
-    }
     let mut left = Vec::new();
     for (partition, keyspace, tree) in
         cx.store.trees().all().filter(|(_, keyspace, _)| cx.is_strong(*keyspace))

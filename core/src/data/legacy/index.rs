@@ -34,7 +34,7 @@ impl Indexer {
             return None;
         }
         let is_served =
-            |id: JournalId| cx.has_journals(id.keyspace) && cx.restriction(id.partition, true).is_none();
+            |id: JournalId| cx.is_strong(id.keyspace) && cx.restriction(id.partition, true).is_none();
         let (id, key) = take_key().filter(|(id, _)| is_served(*id))?;
         self.next_at = now + INDEX_SLICE_TIME;
         let client = Client {
