@@ -17,13 +17,13 @@ const FOLDERS: &[Folder] = &[
     Folder::new(
         "core/src/data",
         "catch_up client relay throttle kept io pending timers timing store transport activity context calls \
-         blocked inspect gate available journal registers scan replica repair gc copier parts shard",
+         blocked inspect gate legacy available journal scan replica repair gc copier parts shard",
     ),
     Folder::new("core/src/data/copier", AS_DECLARED),
     Folder::new("core/src/data/transport", "disk peers contact heartbeat window chunks"),
     Folder::new(
         "core/src/data/journal",
-        "paxos schedule clock caller responder upkeep execute inbox client rerouting reads migrate waiters feed parts",
+        "paxos schedule clock caller responder upkeep execute inbox client rerouting reads waiters feed parts",
     ),
     Folder::new(
         "core/src/data/journal/paxos",
@@ -426,6 +426,18 @@ fn the_layers_of_a_folder_import_only_earlier_ones() {
 #[test]
 fn the_methods_of_a_type_stand_in_at_most_two_files() {
     fail(&impl_problems(&product_sources(), SPREAD_TYPES));
+}
+
+#[test]
+fn the_converters_of_old_formats_get_no_new_users() {
+    let uses = |source: &&Source| {
+        paths(source).iter().any(|(_, path)| path.starts_with(&["core", "data", "legacy"]))
+    };
+    let sources = product_sources();
+    let files = sources.iter().filter(uses).filter_map(|source| source.file.strip_prefix("core/src/data/"));
+    let users: BTreeSet<&str> = files.filter(|file| !file.starts_with("legacy/")).collect();
+    let known = "journal/mod.rs journal/parts.rs journal/paxos/leader.rs journal/paxos/roles.rs journal/paxos/term.rs replica.rs";
+    assert_eq!(users, known.split(' ').collect(), "only today's drivers may use `data/legacy`");
 }
 
 #[test]

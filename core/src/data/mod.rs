@@ -14,8 +14,8 @@
 //! - `calls` turns requests to a strong keyspace into transactions, and their verdicts into replies;
 //! - `blocked` leads a client's blocking command through its requests;
 //! - `inspect` shows a shard to the outside, and `gate` admits requests;
-//! - `available` and `journal` coordinate the requests for keys of their keyspaces, and `scan` lists and counts keys. `registers`
-//!   merges the strong keys of format 1 until a journal has imported them;
+//! - `legacy` converts what formats 1 and 2 have left;
+//! - `available` and `journal` coordinate the requests for keys of their keyspaces, and `scan` lists and counts keys;
 //! - `replica` answers the reads and merges the writes of other nodes;
 //! - `repair` delivers hints, transfers partitions and runs anti-entropy;
 //! - `copier` copies a single keyspace into the other partitions, to shard it;
@@ -44,9 +44,10 @@ mod blocked;
 mod gate;
 mod inspect;
 
+mod legacy;
+
 mod available;
 mod journal;
-mod registers;
 mod scan;
 
 mod replica;

@@ -1,12 +1,12 @@
 //! The replica's side of reads and writes. A read is told what is stored here. A write is merged with it, and acknowledged
 //! once it is as durable as the keyspace asks.
 //!
-//! [`Replica`] owns only the requests of peers that wait for the disk or the log. `available` and `registers` say how copies merge.
+//! [`Replica`] owns only the requests of peers that wait for the disk or the log. `available` and `legacy` say how copies merge.
 
 use super::available;
 use super::context::{Ack, Context, Envelope, Origin, Part};
+use super::legacy::merge_register;
 use super::pending::{Continuations, PartId, Token};
-use super::registers;
 use super::store::key::{hint_key, is_hint};
 use super::store::{ReadResult, Until};
 use crate::base::{Epoch, PartitionId};
@@ -33,7 +33,7 @@ pub struct Replica {
 pub fn merge(cx: &mut Context, key: &Bytes, held: ReadResult, copy: Bytes, origin: Origin) -> Option<Ack> {
     match held {
         Ok(held) if copy.first() == Some(&RECORD_MARK) && !is_hint(key) => {
-            registers::merge(cx, key, held, &copy, origin)
+            merge_register(cx, key, held, &copy, origin)
         }
         held => available::merge(cx, key, held, copy, origin),
     }

@@ -21,7 +21,6 @@
 //! | `client` | gets the transactions of this node's clients to a leader |
 //! | `rerouting` | holds transactions through a pause of sharding, and finds their journal afterwards |
 //! | `reads` | runs reads without a step |
-//! | `migrate` | imports the registers of format 1, and builds the trees that format 2 lacks |
 //! | `waiters` | wakes blocked clients |
 //! | `feed` | tells what each step has changed |
 //! | `parts` | passes the events of `paxos` to the others |
@@ -35,7 +34,6 @@ mod clock;
 mod execute;
 mod feed;
 mod inbox;
-mod migrate;
 mod parts;
 mod paxos;
 mod reads;
@@ -54,6 +52,7 @@ use super::catch_up::{Progress, Standing};
 use super::client::{Client, MAY_BE_OLD, Op, Reply, RequestId, Requester};
 use super::context::{Context, Envelope, Part};
 use super::io::StepJob;
+use super::legacy;
 use super::pending::{PartId, Token};
 use super::relay::{ReplyKind, Transactions};
 use super::store::{JournalId, PageResult, ReadResult};
@@ -305,7 +304,10 @@ impl Journals {
                     self.add_reader(id, reader);
                 }
             }
-            Message::ListRegisters { from: first } => parts.importer.on_list(cx, from, since, first),
+            Message::ListRegisters { from: first } => match paxos::check_epoch(cx, id, since) {
+                Ok(()) => parts.importer.on_list(cx, from, id, first),
+                Err(why) => from.refuse(cx, why),
+            },
             Message::Watch { hash, kind } => parts.waiters.on_watch(cx, from, hash, kind),
             Message::Wake { hash, kind, count } => parts.waiters.on_wake(cx, (id, hash, kind), count),
             _ => self.paxos.on_message(cx, parts, from, since, message),
@@ -442,8 +444,12 @@ impl Journals {
         match self.paxos.advance(cx, &mut self.parts, id, demand) {
             None => {}
             Some(Turn::Build { is_nudged }) => self.build(cx, id, is_nudged, tools),
-            Some(Turn::Import(name, pages)) => match migrate::import_step(cx, id, name, &pages) {
-                Some(step) => self.paxos.propose(cx, &mut self.parts, id, step, true),
+            Some(Turn::Import(name, pages)) => match legacy::next_import(cx, id, &pages) {
+                Some((summary, writes)) => {
+                    let step =
+                        execute::step_of(cx.store.journal(id).applied(), name, summary, &writes, Vec::new());
+                    self.paxos.propose(cx, &mut self.parts, id, step, true)
+                }
                 None => self.paxos.step_down(cx, &mut self.parts, id, Decline::Refused(RefusedWhy::Storage)),
             },
         }
@@ -559,7 +565,7 @@ impl Journals {
         self.parts.upkeep.begin_sweeps(cx, &|cx, id| self.paxos.leadership.is_expected_here(cx, id));
         self.plan_sweeps(cx);
         self.parts.rerouter.tick(cx);
-        for id in migrate::due_imports(cx, &|id| self.parts.upkeep.paused_until(id)) {
+        for id in legacy::due_imports(cx, &|id| self.parts.upkeep.paused_until(id)) {
             self.parts.upkeep.pause(id, now + IMPORT_TIMEOUT);
             self.paxos.leadership.nudge(cx, id, cx.store.journal(id).applied().index + 1);
         }
@@ -651,7 +657,13 @@ impl Part for Journals {
         match token.part {
             PartId::Journal => parts.on_loaded(cx, token),
             PartId::Listing => parts.reads.on_page(cx, &mut parts.responder, token, page),
-            PartId::Import => parts.importer.on_page(cx, token, page),
+            PartId::Import => {
+                if let Some((leader, answer)) =
+                    parts.importer.on_page(cx, token, page, paxos::has_void_data(cx))
+                {
+                    leader.send(cx, answer);
+                }
+            }
             PartId::Expiry => {
                 let id = parts.upkeep.on_page(cx, token, page);
                 self.paxos.on_nudge(cx, parts, id, 0);

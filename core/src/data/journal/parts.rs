@@ -1,12 +1,11 @@
 //! The parts around Paxos, and which of them gets each of its events.
 
-use super::caller::Submission;
+use super::caller::{Caller, Submission};
 use super::client::{Batcher, Forwarder};
 use super::execute::{Executor, Loading, RunTools, Tools, is_turn_over};
 use super::feed::{Backlog, Listener};
 use super::inbox::Inbox;
-use super::migrate::{Importer, Indexer};
-use super::paxos::{Committed, StateMachine};
+use super::paxos::{Committed, ReplyTo, StateMachine};
 use super::reads::{ReadOutcome, Reader, Reads};
 use super::rerouting::Rerouter;
 use super::responder::Responder;
@@ -15,7 +14,9 @@ use super::upkeep::Upkeep;
 use super::waiters::Waiters;
 use crate::base::MemberId;
 use crate::data::context::Context;
+use crate::data::legacy::{Importer, Indexer};
 use crate::data::pending::Token;
+use crate::data::relay::ReplyKind;
 use crate::data::store::JournalId;
 use crate::message::{Decline, OpId, Step, Summary};
 use crate::value::is_flush;
@@ -33,7 +34,7 @@ pub struct Parts {
     pub forwarder: Forwarder,
     pub rerouter: Rerouter,
     pub reads: Reads,
-    pub importer: Importer,
+    pub importer: Importer<ReplyTo>,
     pub indexer: Indexer,
     pub waiters: Waiters,
     pub backlog: Backlog,
@@ -71,7 +72,16 @@ impl Parts {
     /// Submits the next slice of an index, if one is due.
     pub fn index_next(&mut self, cx: &mut Context) {
         let slice = self.indexer.next_slice(cx, || self.executor.take_unindexed());
-        self.submit(cx, slice);
+        let submission = |(id, client, transaction)| {
+            (
+                id,
+                Submission {
+                    caller: Caller::new(client, ReplyKind::Nothing),
+                    transactions: [transaction].into(),
+                },
+            )
+        };
+        self.submit(cx, slice.map(submission));
     }
 
     #[inline]

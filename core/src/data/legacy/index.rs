@@ -7,8 +7,6 @@
 use crate::base::Micros;
 use crate::data::client::{Client, Presence, RequestId};
 use crate::data::context::Context;
-use crate::data::journal::caller::{Caller, Submission};
-use crate::data::relay::ReplyKind;
 use crate::data::store::JournalId;
 use crate::data::timing::INDEX_SLICE_TIME;
 use crate::lsm::DiskState;
@@ -28,7 +26,7 @@ impl Indexer {
         &mut self,
         cx: &Context,
         take_key: impl FnOnce() -> Option<(JournalId, Bytes)>,
-    ) -> Option<(JournalId, Submission)> {
+    ) -> Option<(JournalId, Client, Transaction)> {
         let now = cx.now().mono;
         if now < self.next_at || cx.write_rate().is_some() || cx.store.disk().state != DiskState::Room {
             return None;
@@ -47,8 +45,7 @@ impl Indexer {
         };
         let count = (cx.config().slice_changes / 2).max(1).to_string();
         let transaction = Transaction::of([Call::of(".index", &[&key, count.as_bytes()]).into()]);
-        let caller = Caller::new(client, ReplyKind::Nothing);
-        Some((id, Submission { caller, transactions: [transaction].into() }))
+        Some((id, client, transaction))
     }
 
     /// Takes the verdict of a slice, and returns whether the next may follow at once. The slice's leader has

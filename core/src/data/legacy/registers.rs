@@ -1,14 +1,14 @@
 //! Merges the registers in which format 1 keeps strong keys. They take no more votes, but until a journal has imported them
-//! (`journal/migrate/import.rs`) they move with their partition, and anti-entropy sends them.
+//! (`import.rs`) they move with their partition, and anti-entropy sends them.
 
-use super::context::{Ack, Context, Origin, refusal_of};
-use super::store::key::place_of;
-use super::store::{JournalId, Record};
+use crate::data::context::{Ack, Context, Origin, refusal_of};
+use crate::data::store::key::place_of;
+use crate::data::store::{JournalId, Record};
 use crate::message::{RefusedWhy, WriteAnswer};
 use bytes::Bytes;
 
 /// Another owner holds `copy`: takes it if it was accepted later than what is `held` here.
-pub fn merge(
+pub fn merge_register(
     cx: &mut Context,
     cell_key: &Bytes,
     held: Option<Bytes>,

@@ -119,5 +119,4 @@ pub use reply_to::{ReplyTo, Unsynced};
 pub use roles::{Paxos, Turn};
 pub use space::{lacks_own_space, purpose_of};
 pub use state_machine::{Reader, StateMachine};
-pub use term::RegisterPage;
 pub use vote_transfer::Inherited;

@@ -19,17 +19,13 @@ use super::reply_to::ReplyTo;
 use crate::base::trace::Answered;
 use crate::base::{Bug, Epoch, MemberId, Members, Micros};
 use crate::data::context::Context;
+use crate::data::legacy::RegisterPage;
 use crate::data::store::JournalId;
 use crate::data::timers::transfer_time;
 use crate::data::transport::Health;
 use crate::message::{Ballot, JournalMessage as Message, OpId, RefusedWhy, Step, StepId, Votes};
 use crate::quorum::Electorate;
 use alloc::{sync::Arc, vec::Vec};
-use bytes::Bytes;
-
-/// Keys of format 1 with their registers, and the hash at which the next page begins. A journal's first steps
-/// import them.
-pub type RegisterPage = (Vec<(Bytes, Bytes)>, Option<u32>);
 
 #[derive(Debug, Clone)]
 pub struct Term {
