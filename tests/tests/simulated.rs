@@ -5,14 +5,13 @@ use bytes::Bytes;
 use kvorum_core::base::{Micros, Random};
 use kvorum_core::ring::Mode;
 use kvorum_core::sim::{
-    Action, CallEnd, ConnectionNumber, Level, NodeIndex, Options, Profile, Script, Strain, World,
-    calm_script, run,
+    Action, CallEnd, ConnectionNumber, Level, NodeIndex, Options, Profile, Script, World, calm_script, run,
 };
 
 fn is_single_burst(script: &Script) -> bool {
     let actions = || script.lines.iter().map(|line| &line.action);
-    actions().any(|action| *action == Action::Strain(Strain::Single))
-        && actions().any(|action| matches!(action, Action::Strain(Strain::Burst(_))))
+    actions().any(|action| *action == Action::Single)
+        && actions().any(|action| matches!(action, Action::Burst(_)))
 }
 
 /// A third of these runs fail if a message goes whole that the link needs long for.
@@ -37,7 +36,7 @@ fn a_node_that_catches_up_on_a_slow_link_holds_up_no_request() {
     let large = Profile::named("large").expect("a profile keeps its name");
     // Only a rolling restart makes the links wide again.
     let [single, wide, usual, slow] =
-        [Strain::Single, Strain::Narrow(0), Strain::Narrow(240), Strain::Narrow(125)].map(Action::Strain);
+        [Action::Single, Action::Narrow(0), Action::Narrow(240), Action::Narrow(125)];
     let has = |script: &Script, action: &Action| script.lines.iter().any(|line| line.action == *action);
     let scenes = (0..2_000).map(|seed| large.draw(seed));
     let restarts = scenes.filter(|(_, script)| [&single, &wide, &usual].iter().all(|it| has(script, it)));
@@ -159,7 +158,7 @@ fn an_empty_partition_of_a_removed_owner_does_not_wait_for_the_copy_of_another()
     };
     let small = (0..1_000).map(|number| format!("small{number}")).find(is_beside).expect("owners are mixed");
     scene.fill(alive, "large", 1_200, 2_000);
-    scene.act(Action::Strain(Strain::Narrow(120)));
+    scene.act(Action::Narrow(120));
     scene.act(Action::Remove(dead));
     scene.wait(10_000);
     let answer = scene.ask(alive, &[b"set", small.as_bytes(), b"v"]);
@@ -226,16 +225,16 @@ fn two_owners_without_room_do_not_slow_their_partition_down() {
     scene.act(Action::Kill(second));
     scene.fill(first, "large", 400, 50_000);
     // On narrow links the second owner still fetches while it votes in place of the third.
-    scene.act(Action::Strain(Strain::Narrow(1_000)));
+    scene.act(Action::Narrow(1_000));
     scene.act(Action::Start(second));
     scene.wait(500);
     scene.act(Action::Kill(third));
     scene.fill(first, "more", 30, 50_000);
     scene.act(Action::Start(third));
     for node in [second, third] {
-        scene.act(Action::Strain(Strain::Small(node)));
+        scene.act(Action::Small(node));
     }
-    scene.act(Action::Strain(Strain::Narrow(0)));
+    scene.act(Action::Narrow(0));
     scene.wait(15_000);
     let deadline = scene.world.now() + Micros::from_secs(15);
     for number in 0..POP_COUNT {
@@ -282,11 +281,11 @@ fn a_write_from_the_lead_zone_takes_less_than_one_long_round_trip() {
             println!("{mode:?}: {times:?}");
             times.iter().all(|time| *time < round_trip)
         };
-        assert!(!is_quick_after(&mut scene, Action::Strain(Strain::LeadZone(far, Some(9)))));
-        assert!(is_quick_after(&mut scene, Action::Strain(Strain::LeadZone(far, Some(1)))));
+        assert!(!is_quick_after(&mut scene, Action::LeadZone(far, Some(9))));
+        assert!(is_quick_after(&mut scene, Action::LeadZone(far, Some(1))));
         scene.act(Action::Kill(NodeIndex(1)));
         scene.wait(3_000);
         assert!(is_quick_after(&mut scene, Action::Start(NodeIndex(1))));
-        assert!(!is_quick_after(&mut scene, Action::Strain(Strain::LeadZone(far, None))));
+        assert!(!is_quick_after(&mut scene, Action::LeadZone(far, None)));
     }
 }

@@ -14,8 +14,8 @@ use js_sys::Float64Array;
 use kvorum_core::base::{KeyspaceId, Micros, VecSet};
 use kvorum_core::ring::{Mode, Placement};
 use kvorum_core::sim::{
-    Action, GuestAsk, GuestNumber, LAST_ANSWERS, Line, NodeIndex, Options, Profile, Rest, Script, Strain,
-    Verdict, World, calm_script,
+    Action, GuestAsk, GuestNumber, LAST_ANSWERS, Line, NodeIndex, Options, Profile, Rest, Script, Verdict,
+    World, calm_script,
 };
 use kvorum_core::version::Resolve;
 use serde::Serialize;
@@ -152,10 +152,10 @@ impl Cluster {
         };
         let mut script = script.map_or_else(|| Ok(calm_script(&options)), |text| Script::parse(&text))?;
         if calm.single && !is_single(&script) {
-            script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Single) });
+            script.lines.insert(0, Line { at: Micros(0), action: Action::Single });
         }
         if calm.tokens > 0 && script.placement() == Placement::Balanced {
-            script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Ring(calm.tokens)) });
+            script.lines.insert(0, Line { at: Micros(0), action: Action::Ring(calm.tokens) });
         }
         Ok(Cluster::new(options, script, false))
     }
@@ -451,7 +451,7 @@ impl Cluster {
 }
 
 fn is_single(script: &Script) -> bool {
-    script.lines.iter().any(|line| line.action == Action::Strain(Strain::Single))
+    script.lines.iter().any(|line| line.action == Action::Single)
 }
 
 /// All links between two sides, both ways.

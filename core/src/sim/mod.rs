@@ -41,7 +41,7 @@ pub use run::{
 };
 pub use script::{
     Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Habit, Line, NODE_COUNT_MAX, NetworkRates,
-    NodeIndex, SCRIPT_LINES_MAX, SLOW_MS_MAX, Script, ScriptError, ScriptProblem, Strain,
+    NodeIndex, SCRIPT_LINES_MAX, SLOW_MS_MAX, Script, ScriptError, ScriptProblem,
 };
 pub use traffic::Traffic;
 pub use verdict::{Checker, Verdict, Violation, ViolationPicture, checker_of};

@@ -4,7 +4,7 @@ use super::exit::{DONE, NOT_DONE, complain};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use kvorum_core::base::checksum_seeded;
-use kvorum_core::sim::{NODE_COUNT_MAX, Options, Profile, RunReport, Script, run};
+use kvorum_core::sim::{NODE_COUNT_MAX, Options, Profile, RunReport, Script, ScriptProblem, run};
 use serde_json::json;
 use std::io::Write;
 use std::path::PathBuf;
@@ -104,16 +104,19 @@ fn say(line: impl std::fmt::Display) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
 
-fn script_of(options: &SimOptions, drawn: &mut Options, script: Script) -> Result<Script, String> {
+fn script_of(options: &SimOptions, drawn: &Options, script: Script) -> Result<Script, String> {
     let Some(file) = &options.script else { return Ok(script) };
     let name = file.display();
     let text = std::fs::read_to_string(file).map_err(|error| format!("cannot read {name}: {error}"))?;
-    drawn.read_script(&text, options.nodes.is_some()).map_err(|error| format!("{name}: {error}"))
+    Script::parse_among(&text, drawn.node_count()).map_err(|error| match error.kind {
+        ScriptProblem::NoNode(_) => format!("{name}: {error}; --nodes chooses up to {NODE_COUNT_MAX}"),
+        _ => format!("{name}: {error}"),
+    })
 }
 
 fn one(options: &SimOptions, profile: Profile, seed: u64) -> Result<u8, String> {
-    let (mut drawn, script) = profile.draw_sized(seed, options.nodes)?;
-    let script = script_of(options, &mut drawn, script)?;
+    let (drawn, script) = profile.draw_sized(seed, options.nodes)?;
+    let script = script_of(options, &drawn, script)?;
     if options.print_script {
         say(script);
         return Ok(DONE);

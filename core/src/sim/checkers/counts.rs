@@ -7,7 +7,6 @@ macro_rules! checks {
     ($($name:ident, $promise:ident, $what:literal;)+) => {
         /// A checker. Several of them guard one promise.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum Check {
             $(#[doc = concat!("Counts ", $what, ".")] $name,)+
         }

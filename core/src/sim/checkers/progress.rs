@@ -14,7 +14,7 @@ use crate::base::{BTreeMap, Micros};
 use crate::data::{Op, Presence, Refusal, Reply, Request, RequestId};
 use crate::node::Node;
 use crate::sim::cluster::Cluster;
-use crate::sim::script::{Action, DiskMood, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, DiskMood, NodeIndex, Script};
 use crate::value::Command;
 use alloc::{format, string::String};
 
@@ -78,15 +78,18 @@ impl Progress {
     /// The checker of a script that demands progress.
     pub fn of(script: &Script) -> Option<Progress> {
         let actions = || script.lines.iter().map(|line| &line.action);
-        actions().find(|action| matches!(action, Action::Strain(Strain::Progress(_))))?;
+        actions().find(|action| matches!(action, Action::Progress(_)))?;
         let mut crashed = None;
         let keeps_answers = actions().all(|action| match action {
             Action::Kill(node) | Action::Power(node) => *crashed.get_or_insert(node) == node,
-            Action::Strain(Strain::Sync(_, ms)) => *ms <= QUICK_SYNC_MS,
-            Action::Strain(strain) => !strain.is_fault(),
-            action => matches!(action, Action::Start(_) | Action::Load(_) | Action::Heal),
+            Action::Sync(_, ms) => *ms <= QUICK_SYNC_MS,
+            Action::Load(_) => true,
+            // These change the owners.
+            Action::Drain(_) | Action::Remove(_) | Action::Replace(..) | Action::Zone(..) => false,
+            Action::Bootstrap(_) | Action::Operator => false,
+            action => !action.is_fault(),
         });
-        let is_patient = actions().any(|action| *action == Action::Strain(Strain::Patient));
+        let is_patient = actions().any(|action| *action == Action::Patient);
         Some(Progress { keeps_answers, is_strict: script.awaits(), is_patient, ..Progress::default() })
     }
 

@@ -11,7 +11,7 @@ use crate::base::{BTreeMap, KeyspaceId, PartitionId};
 use crate::data::Shard;
 use crate::ring::{Sharding, Stage, StopReason, View, source_of};
 use crate::sim::cluster::{Cluster, Host};
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 use crate::sim::verdict::Checker;
 use crate::storage::Storage;
 use crate::value::{BEHIND_ELEMENTS, key_in};
@@ -50,7 +50,7 @@ struct Latest {
 impl ShardingChecker {
     /// Returns `None` unless the script has a line `shard`.
     pub fn of(script: &Script) -> Option<ShardingChecker> {
-        script.has(|action| matches!(action, Action::Strain(Strain::Shard(_)))).then(ShardingChecker::default)
+        script.has(|action| matches!(action, Action::Shard(_))).then(ShardingChecker::default)
     }
 
     pub fn after_turn(&mut self, cluster: &mut Cluster, findings: &mut Findings, at: NodeIndex) {

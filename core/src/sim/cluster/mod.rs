@@ -30,7 +30,7 @@ use crate::message::PeerMessage;
 use crate::node::{Disk, Facts, Input, Node, Problem, problems};
 use crate::ring::View;
 use crate::sim::options::Options;
-use crate::sim::script::{Action, DiskMood, Line, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, DiskMood, Line, NodeIndex, Script};
 use crate::storage::MemoryDisk;
 use alloc::{format, string::String, sync::Arc, vec::Vec};
 use network::{Fate, Network};
@@ -100,7 +100,7 @@ impl Cluster {
 
     /// Whether the script has had a line `settled`, after which requests have to succeed.
     pub fn is_settled(&self) -> bool {
-        self.done().any(|action| *action == Action::Strain(Strain::Settled))
+        self.done().any(|action| *action == Action::Settled)
     }
 
     /// The hosts whose nodes run.
@@ -243,14 +243,14 @@ impl Cluster {
 
     /// The address of a node's port for cluster clients, if it has one.
     pub fn cluster_port(&self, node: NodeIndex) -> Option<String> {
-        let has_port = self.script.has(|action| *action == Action::Strain(Strain::ClusterPort(node)));
+        let has_port = self.script.has(|action| *action == Action::ClusterPort(node));
         has_port.then(|| format!("n{}:7382", node.0))
     }
 
     pub fn birth(&self) -> Birth {
         let Options { seed, partitions, n, r, w, resolve, durability, mode, keyspaces, .. } = self.options;
         let lineage = checksum(&seed.to_le_bytes()) | 1;
-        let is_single = self.script.has(|action| *action == Action::Strain(Strain::Single));
+        let is_single = self.script.has(|action| *action == Action::Single);
         Birth {
             is_single,
             is_standalone: false,

@@ -5,7 +5,7 @@ use crate::base::Micros;
 use crate::data::Work;
 use alloc::vec::Vec;
 
-/// What the strains do to one host.
+/// The lasting faults of one host.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Strains {
     pub sync: Micros,

@@ -4,7 +4,7 @@ use super::nemesis::{FAULTS_AT, default_script};
 use crate::base::{Micros, Random};
 use crate::ring::{Durability, Mode};
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, Habit, Line, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, Habit, Line, NodeIndex, Script};
 
 /// Of eight seeds, five have an available keyspace, two a strong one, and one a single one.
 pub(crate) fn options(seed: u64) -> Options {
@@ -41,12 +41,12 @@ pub(crate) fn options(seed: u64) -> Options {
 pub(crate) fn script(options: &Options) -> Script {
     let mut script = default_script(options);
     let scene = match options.seed % 8 {
-        4 => Some(Strain::Clients(Habit::Deleting)),
-        7 => Some(Strain::Single),
+        4 => Some(Action::Clients(Habit::Deleting)),
+        7 => Some(Action::Single),
         _ => None,
     };
-    for strain in scene.into_iter().chain([Strain::Backups]) {
-        script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(strain) });
+    for action in scene.into_iter().chain([Action::Backups]) {
+        script.lines.insert(0, Line { at: Micros(0), action });
     }
     if options.mode == Mode::Strong {
         lag_owners(options, &mut script);

@@ -5,7 +5,7 @@ use super::hazards::Hazard;
 use super::nemesis::{Aim, aimed_script, usual_script};
 use crate::base::{Bug, Micros, Sabotage};
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, Habit, Script, Strain};
+use crate::sim::script::{Action, Habit, Script};
 use crate::sim::verdict::checker_of;
 use crate::version::Resolve;
 use alloc::vec::Vec;
@@ -42,7 +42,7 @@ fn without_catching_up(mut script: Script) -> Script {
         _ => None,
     });
     if let Some((at, lost)) = at.zip(lost) {
-        script.push(at, Action::Strain(Strain::HungReads(lost)));
+        script.push(at, Action::HungReads(lost));
         script.sort();
     }
     script
@@ -51,7 +51,7 @@ fn without_catching_up(mut script: Script) -> Script {
 pub(super) fn script_for(bug: Bug, options: &Options) -> Script {
     let with_habit = |habit| {
         let mut script = usual_script(options);
-        script.push(Micros(0), Action::Strain(Strain::Clients(habit)));
+        script.push(Micros(0), Action::Clients(habit));
         script.sort();
         script
     };

@@ -5,7 +5,7 @@
 use super::nemesis::{FAULTS_AT, usual_script};
 use crate::base::{Micros, Random};
 use crate::sim::options::{Level, Options};
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 
 pub(crate) fn options(seed: u64) -> Options {
     let mut options = Options { upgrades: false, ..Options::strong(seed) };
@@ -16,10 +16,10 @@ pub(crate) fn options(seed: u64) -> Options {
 pub(crate) fn script(options: &Options) -> Script {
     let mut script = usual_script(options);
     let bytes_max = 16_000 + (options.seed % 5) as u32 * 4_000;
-    script.push(Micros(0), Action::Strain(Strain::Cache(bytes_max)));
-    script.push(Micros(0), Action::Strain(Strain::Listen));
+    script.push(Micros(0), Action::Cache(bytes_max));
+    script.push(Micros(0), Action::Listen);
     if options.seed % 8 >= 4 {
-        script.push(Micros(0), Action::Strain(Strain::Limits { bytes_max, is_random: true }));
+        script.push(Micros(0), Action::Limits { bytes_max, is_random: true });
     }
     if !options.seed.is_multiple_of(4) {
         change_limits(options, &mut script);
@@ -38,16 +38,16 @@ fn change_limits(options: &Options, script: &mut Script) {
         let node = NodeIndex(random.below(options.nodes.into()) as u8);
         let raised = if random.chance(3, 4) { 0 } else { 40_000 };
         for (tenths, bytes_max) in [(0, random.between(6_000, 14_000) as u32), (4, raised)] {
-            let limits = Strain::Limits { bytes_max, is_random: random.chance(1, 2) };
-            script.push(at(tenths), Action::Strain(limits));
+            let limits = Action::Limits { bytes_max, is_random: random.chance(1, 2) };
+            script.push(at(tenths), limits);
         }
         if random.chance(2, 3) {
-            script.push(at(4), Action::Strain(Strain::Lag(random.between(1_000, 2_500) as u32)));
-            script.push(at(9), Action::Strain(Strain::Lag(0)));
+            script.push(at(4), Action::Lag(random.between(1_000, 2_500) as u32));
+            script.push(at(9), Action::Lag(0));
             continue;
         }
-        script.push(at(4), Action::Strain(Strain::Sync(node, random.between(150, 1_200) as u32)));
-        script.push(at(9), Action::Strain(Strain::Sync(node, 0)));
+        script.push(at(4), Action::Sync(node, random.between(150, 1_200) as u32));
+        script.push(at(9), Action::Sync(node, 0));
         if options.faults.kills != Level::Off {
             script.push(at(3), Action::Kill(node));
             script.push(at(6), Action::Start(node));

@@ -6,7 +6,7 @@ use crate::base::{Micros, Random};
 use crate::message::Protocols;
 use crate::ring::Mode;
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, Line, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, Line, NodeIndex, Script};
 use crate::version::Resolve;
 use alloc::vec::Vec;
 
@@ -75,28 +75,28 @@ pub(crate) fn script(options: &Options) -> Script {
     random.shuffle(&mut nodes);
     nodes.retain(|node| scene != Scene::OneDuringUpgrade || node.0 != 0);
     let mut span = |low_ms, high_ms| Micros::from_millis(random.between(low_ms, high_ms));
-    let (damage, at) = (|node| Action::Strain(Strain::Damage(node)), FAULTS_AT + span(500, 1_500));
-    script.push(at, damage(nodes[0]));
+    let at = FAULTS_AT + span(500, 1_500);
+    script.push(at, Action::Damage(nodes[0]));
     match scene {
         Scene::One | Scene::OneAmongFaults => {}
         Scene::OneDuringUpgrade => {
-            let install = |protocol| Action::Strain(Strain::Protocol(NodeIndex(0), protocol));
+            let install = |protocol| Action::Protocol(NodeIndex(0), protocol);
             let upgraded = at + span(3_000, 5_000);
             script.lines.insert(0, Line { at: Micros(0), action: install(Protocols::ALL.oldest) });
             script.push(upgraded, install(Protocols::ALL.newest));
             script.push(at, Action::Kill(NodeIndex(0)));
             script.push(upgraded + span(10, 300), Action::Start(NodeIndex(0)));
         }
-        Scene::Two => script.push(at, damage(nodes[1])),
+        Scene::Two => script.push(at, Action::Damage(nodes[1])),
         Scene::TwoWithRestart => {
             let stops = at + span(1, 3_000);
-            script.push(at, damage(nodes[1]));
+            script.push(at, Action::Damage(nodes[1]));
             script.push(stops, Action::Kill(nodes[1]));
             script.push(stops + span(10, 1_500), Action::Start(nodes[1]));
         }
         Scene::SecondIsLate => {
-            script.push(at, Action::Strain(Strain::HungLog(nodes[2])));
-            script.push(at + span(1_500, 3_000), damage(nodes[1]));
+            script.push(at, Action::HungLog(nodes[2]));
+            script.push(at + span(1_500, 3_000), Action::Damage(nodes[1]));
         }
     }
     if scene.damages_two()
@@ -122,7 +122,7 @@ mod tests {
         assert_eq!(Scene::of(seed), scene);
         let (options, script) = Profile::named("damage").unwrap().draw(seed);
         let damaged = script.lines.iter().filter_map(|line| match line.action {
-            Action::Strain(Strain::Damage(node)) => Some(node),
+            Action::Damage(node) => Some(node),
             _ => None,
         });
         let damaged = damaged.collect();
@@ -202,7 +202,7 @@ mod tests {
     #[test]
     fn while_a_member_is_down_a_damaged_node_waits_and_says_why() {
         let (mut world, damaged) = world_of(8, Scene::OneDuringUpgrade);
-        run_to_line(&mut world, |action| matches!(action, Action::Strain(Strain::Protocol(_, 8))));
+        run_to_line(&mut world, |action| matches!(action, Action::Protocol(_, 8)));
         let said = problems(&world, damaged[0]);
         assert!(said.contains("n0"), "{said}");
         assert_eq!(world.counts().of(Check::Refills), 0);

@@ -6,7 +6,7 @@
 use super::nemesis::{FAULTS_AT, usual_script};
 use crate::base::{Micros, Random};
 use crate::sim::options::{FaultLevels, Options};
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 
 /// After so many seeds the kinds of runs repeat: two modes, three scenes, without and with other faults.
 pub(crate) const JOIN_KIND_COUNT: u64 = 12;
@@ -65,15 +65,14 @@ pub(crate) fn script(options: &Options) -> Script {
                 script.push(starts + span(150, 1_100), Action::Power(joiner));
             }
             Scene::Small => {
-                script.push(JOIN_AT, Action::Strain(Strain::Small(joiner)));
+                script.push(JOIN_AT, Action::Small(joiner));
                 script.push(starts + span(300, 4_000), Action::Drain(joiner));
             }
         }
     }
     if options.faults == FaultLevels::NONE && !options.power_cut {
         let late = FAULTS_AT + options.safety - Micros::from_secs(2);
-        script
-            .push(if scene == Scene::Unreachable { JOIN_AT } else { late }, Action::Strain(Strain::Settled));
+        script.push(if scene == Scene::Unreachable { JOIN_AT } else { late }, Action::Settled);
     }
     script.sort();
     script

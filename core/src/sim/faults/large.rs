@@ -9,7 +9,7 @@ use crate::base::{Micros, Random};
 use crate::ring::Mode;
 use crate::sim::checkers::bounds::HEALED_GRACE;
 use crate::sim::options::{FaultLevels, Options};
-use crate::sim::script::{Action, Line, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, Line, NodeIndex, Script};
 use crate::sim::workloads::{FILL_BYTES, FILL_EVERY_MS, key_of};
 use alloc::vec::Vec;
 
@@ -97,7 +97,7 @@ pub(crate) fn script(options: &Options) -> Script {
     let (mut random, mut script, scene) =
         (Random::named(options.seed, "large"), starts(options), Scene::of(options.seed));
     if random.chance(1, 2) {
-        script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Single) });
+        script.lines.insert(0, Line { at: Micros(0), action: Action::Single });
     }
     let (at, mut nodes) = form(options, &script, |_| key_of(0, ""));
     random.shuffle(&mut nodes[..usize::from(options.nodes.min(3))]);
@@ -109,8 +109,8 @@ pub(crate) fn script(options: &Options) -> Script {
     };
     let joiners = (options.nodes..options.node_count()).map(NodeIndex).collect();
     let mut draft = Draft { random, script, nodes, joiners, at };
-    draft.strain(Strain::Journals(journals));
-    draft.strain(Strain::Await(None));
+    draft.act(Action::Journals(journals));
+    draft.act(Action::Await(None));
     draft.fill(fill_count);
     draft.act(Action::Load(options.load));
     draft.wait(500, 2_500);
@@ -145,15 +145,15 @@ impl Draft {
                 self.stop_another_when_ready();
             }
             Scene::RollingRestart => {
-                self.strain(Strain::Progress(PATIENCE_MS));
+                self.act(Action::Progress(PATIENCE_MS));
                 for node in self.nodes.clone() {
                     self.stop(node);
-                    self.strain(Strain::Narrow(0));
+                    self.act(Action::Narrow(0));
                     // Writes that wait for the failover would become one step, which fills the link for long.
                     self.wait(1_000, 1_000);
                     self.fill(FILL_COUNT);
                     self.start(node);
-                    self.strain(Strain::Await(Some(node)));
+                    self.act(Action::Await(Some(node)));
                 }
             }
             Scene::OrderedStart => {
@@ -163,24 +163,24 @@ impl Draft {
                 self.random.shuffle(&mut order);
                 for node in order {
                     self.start(node);
-                    self.strain(Strain::Await(Some(node)));
+                    self.act(Action::Await(Some(node)));
                 }
                 self.stop_another_when_ready();
             }
             Scene::Growth => {
-                self.strain(Strain::Progress(PATIENCE_MS));
+                self.act(Action::Progress(PATIENCE_MS));
                 self.join_and_fail();
             }
             Scene::JoinBesideFailure => {
                 self.stop(first);
                 self.wait(300, 300);
-                self.strain(Strain::Progress(PATIENCE_MS));
+                self.act(Action::Progress(PATIENCE_MS));
                 self.join_and_fail();
             }
             Scene::HalfFullDisk => {
                 self.stop(first);
                 (0..3).for_each(|_| self.fill(FILL_COUNT));
-                self.strain(Strain::Size(first, FILL_COUNT * FILL_BYTES / 2 * 5));
+                self.act(Action::Size(first, FILL_COUNT * FILL_BYTES / 2 * 5));
                 self.start(first);
                 self.stop_another_when_ready();
             }
@@ -194,9 +194,9 @@ impl Draft {
                 (0..self.random.between(0, 2)).for_each(|_| self.fault());
                 // Faults in a row may leave no majority. The writes that pile up would fill a narrow link.
                 self.wait(1_500, 1_500);
-                self.strain(Strain::Await(None));
+                self.act(Action::Await(None));
                 self.fault();
-                self.strain(Strain::Narrow(NARROW_RATE));
+                self.act(Action::Narrow(NARROW_RATE));
                 // A node that was not restarted is taken for ready until it has heard what it has missed.
                 self.wait(1_500, 1_500);
                 self.stop_another_when_ready();
@@ -256,8 +256,8 @@ impl Draft {
     }
 
     fn stop_another_when_ready(&mut self) {
-        self.strain(Strain::Await(None));
-        self.strain(Strain::Progress(PATIENCE_MS));
+        self.act(Action::Await(None));
+        self.act(Action::Progress(PATIENCE_MS));
         let node = self.nodes[1];
         self.stop(node);
     }
@@ -269,21 +269,17 @@ impl Draft {
 
     /// Starts a node, on narrow links.
     fn start(&mut self, node: NodeIndex) {
-        self.strain(Strain::Narrow(NARROW_RATE));
+        self.act(Action::Narrow(NARROW_RATE));
         self.act(Action::Start(node));
     }
 
     fn fill(&mut self, count: u32) {
-        self.strain(Strain::Fill(count));
+        self.act(Action::Fill(count));
         self.at = self.at + Micros::from_millis(u64::from(count) * FILL_EVERY_MS + 300);
     }
 
     fn wait(&mut self, low_ms: u64, high_ms: u64) {
         self.at = self.at + Micros::from_millis(self.random.between(low_ms, high_ms));
-    }
-
-    fn strain(&mut self, strain: Strain) {
-        self.act(Action::Strain(strain));
     }
 
     fn act(&mut self, action: Action) {

@@ -6,7 +6,7 @@
 use super::nemesis::{FAULTS_AT, usual_script};
 use crate::base::{Micros, Random};
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, Line, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, Line, NodeIndex, Script};
 use alloc::vec::Vec;
 
 /// After so many seeds the kinds of runs repeat: two modes, six scenes, without and with other faults.
@@ -83,7 +83,7 @@ pub(crate) fn script(options: &Options) -> Script {
     let is_sure_to_fit = draft.add(scene);
     if is_sure_to_fit && options.faults == FaultLevels::NONE && !options.power_cut {
         draft.at = FAULTS_AT + options.safety - Micros::from_millis(100);
-        draft.strain(Strain::Moved);
+        draft.act(Action::Moved);
     }
     draft.script.sort();
     draft.script
@@ -104,14 +104,12 @@ impl Draft<'_> {
         let is_even = Scene::of(self.options.seed) == Scene::Growth;
         for node in (0..self.options.node_count()).map(NodeIndex) {
             let zone = Action::Zone(node, if node.0 < 3 || is_even { node.0 % 3 } else { 0 });
-            for action in
-                [Action::Strain(Strain::Size(node, DISK_BYTES))].into_iter().chain(has_zones.then_some(zone))
-            {
+            for action in [Action::Size(node, DISK_BYTES)].into_iter().chain(has_zones.then_some(zone)) {
                 self.script.lines.insert(0, Line { at: Micros(0), action });
             }
         }
-        self.script.push(FAULTS_AT, Action::Strain(Strain::Journals(FILL_COUNT)));
-        self.script.push(FAULTS_AT, Action::Strain(Strain::Fill(FILL_COUNT)));
+        self.script.push(FAULTS_AT, Action::Journals(FILL_COUNT));
+        self.script.push(FAULTS_AT, Action::Fill(FILL_COUNT));
     }
 
     /// Returns whether the last placement fits the disks.
@@ -134,7 +132,7 @@ impl Draft<'_> {
                 let drains = [(NodeIndex(1), NodeIndex(3)), (NodeIndex(2), NodeIndex(0))];
                 let is_one_node = self.random.chance(1, 2);
                 for (at, node) in drains {
-                    self.strain(Strain::Plan(if is_one_node { NodeIndex(1) } else { at }, node));
+                    self.act(Action::Plan(if is_one_node { NodeIndex(1) } else { at }, node));
                 }
                 for (_, node) in drains {
                     self.act(Action::Drain(node));
@@ -177,16 +175,12 @@ impl Draft<'_> {
     fn leave_little_room(&mut self, node: NodeIndex) {
         let log_bytes = if node.0 < self.options.nodes { 0 } else { NEW_LOG_BYTES };
         let bytes = log_bytes + self.random.below(100_000) as u32;
-        self.strain(Strain::Size(node, SMALL_DISK_BYTES));
-        self.strain(Strain::Room(node, bytes));
+        self.act(Action::Size(node, SMALL_DISK_BYTES));
+        self.act(Action::Room(node, bytes));
     }
 
     fn wait(&mut self, low_ms: u64, high_ms: u64) {
         self.at = self.at + Micros::from_millis(self.random.between(low_ms, high_ms));
-    }
-
-    fn strain(&mut self, strain: Strain) {
-        self.act(Action::Strain(strain));
     }
 
     fn act(&mut self, action: Action) {
@@ -205,7 +199,7 @@ mod tests {
         let draw = |seed| Profile::named("moves").unwrap().draw(seed);
         let mut runs = (0..).filter(|seed| Scene::of(*seed) == scene).map(draw);
         let (options, mut script) = runs.find(|(options, _)| options.faults == FaultLevels::NONE).unwrap();
-        script.lines.retain(|line| !matches!(line.action, Action::Strain(Strain::Ring(_))));
+        script.lines.retain(|line| !matches!(line.action, Action::Ring(_)));
         (options, script)
     }
 

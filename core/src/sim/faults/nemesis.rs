@@ -8,7 +8,7 @@ use crate::message::Protocols;
 use crate::ring::Mode;
 use crate::sim::checkers::bounds::HEALED_GRACE;
 use crate::sim::options::{Level, ONLY_FULL_DISKS, Options};
-use crate::sim::script::{Action, DiskMood, Line, NetworkRates, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, DiskMood, Line, NetworkRates, NodeIndex, Script};
 
 /// Between the starts of two nodes: so close that the first put to a calm cluster, which waits for all, can be taken after
 /// about half a second.
@@ -38,7 +38,7 @@ fn with_upgrade(options: &Options, mut script: Script) -> Script {
         return script;
     }
     for node in (0..options.node_count()).map(NodeIndex) {
-        let install = |protocol| Action::Strain(Strain::Protocol(node, protocol));
+        let install = |protocol| Action::Protocol(node, protocol);
         let at = FAULTS_AT + Micros(random.below(options.safety.0 * 3 / 4));
         script.lines.insert(0, Line { at: Micros(0), action: install(Protocols::ALL.oldest) });
         script.push(at, install(Protocols::ALL.newest));
@@ -56,7 +56,7 @@ pub(super) fn with_ring(options: &Options, mut script: Script) -> Script {
     let mut random = Random::named(options.seed, "placement");
     if random.chance(2, 7) && !options.upgrades {
         let token_count = [1, 1, 8, 128][random.below(4) as usize];
-        script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Ring(token_count)) });
+        script.lines.insert(0, Line { at: Micros(0), action: Action::Ring(token_count) });
     }
     script
 }
@@ -65,9 +65,7 @@ pub(super) fn with_ring(options: &Options, mut script: Script) -> Script {
 pub(super) fn with_turns(options: &Options, mut script: Script) -> Script {
     let load = script.lines.iter().position(|line| matches!(line.action, Action::Load(_)));
     if let Some(index) = load.filter(|_| Random::named(options.seed, "turns").chance(1, 2)) {
-        script
-            .lines
-            .insert(index, Line { at: script.lines[index].at, action: Action::Strain(Strain::Turns(1_000)) });
+        script.lines.insert(index, Line { at: script.lines[index].at, action: Action::Turns(1_000) });
     }
     script
 }

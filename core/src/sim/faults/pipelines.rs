@@ -5,7 +5,7 @@ use super::nemesis::{FAULTS_AT, usual_script};
 use crate::base::{Micros, Random};
 use crate::ring::Mode;
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 
 /// A flush names its keys while anybody follows changes, and may remove one span otherwise.
 fn has_listeners(seed: u64) -> bool {
@@ -59,11 +59,11 @@ fn add_pauses(script: &mut Script, options: &Options) {
 
 pub(crate) fn script(options: &Options) -> Script {
     let mut script = usual_script(options);
-    script.push(Micros(0), Action::Strain(Strain::Pipelines));
+    script.push(Micros(0), Action::Pipelines);
     if options.mode == Mode::Available {
         add_pauses(&mut script, options);
     } else if has_listeners(options.seed) {
-        script.push(Micros(0), Action::Strain(Strain::Listen));
+        script.push(Micros(0), Action::Listen);
     }
     script.sort();
     script

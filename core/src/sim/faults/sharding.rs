@@ -7,7 +7,7 @@ use super::nemesis::{FAULTS_AT, LOAD_AT, default_script};
 use crate::base::{KeyspaceId, Micros, Random};
 use crate::ring::{Durability, source_of};
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, Line, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, Line, NodeIndex, Script};
 use crate::sim::world::World;
 
 /// The numbers of the keyspaces in which the clients of `collections`, `pipelines` and `cache` work.
@@ -39,23 +39,23 @@ impl Scene {
     }
 
     /// The lines that bring its clients, and the keyspaces that it shards.
-    fn parts(self) -> (&'static [Strain], &'static [u8]) {
+    fn parts(self) -> (&'static [Action], &'static [u8]) {
         match self {
-            Scene::Queues | Scene::CalmRequests => (&[Strain::Single], &[0]),
-            Scene::Backups => (&[Strain::Single, Strain::Backups], &[0]),
-            Scene::Listeners => (&[Strain::Single, Strain::Listen], &[0]),
-            Scene::Pipelines => (&[Strain::Pipelines], &[PIPELINES]),
-            Scene::Cache => (&[Strain::Cache(CACHE_BYTES)], &[CACHE]),
-            Scene::Collections => (&[Strain::Collections], &[COLLECTIONS]),
-            Scene::CalmConnections => (&[Strain::Pipelines, Strain::Collections], &[COLLECTIONS, PIPELINES]),
+            Scene::Queues | Scene::CalmRequests => (&[Action::Single], &[0]),
+            Scene::Backups => (&[Action::Single, Action::Backups], &[0]),
+            Scene::Listeners => (&[Action::Single, Action::Listen], &[0]),
+            Scene::Pipelines => (&[Action::Pipelines], &[PIPELINES]),
+            Scene::Cache => (&[Action::Cache(CACHE_BYTES)], &[CACHE]),
+            Scene::Collections => (&[Action::Collections], &[COLLECTIONS]),
+            Scene::CalmConnections => (&[Action::Pipelines, Action::Collections], &[COLLECTIONS, PIPELINES]),
         }
     }
 
     /// The line from which on nothing may fail.
-    fn demand(self) -> Option<Strain> {
+    fn demand(self) -> Option<Action> {
         match self {
-            Scene::CalmRequests => Some(Strain::Progress(1_500)),
-            Scene::CalmConnections => Some(Strain::Settled),
+            Scene::CalmRequests => Some(Action::Progress(1_500)),
+            Scene::CalmConnections => Some(Action::Settled),
             _ => None,
         }
     }
@@ -87,12 +87,12 @@ pub(crate) fn options(seed: u64) -> Options {
 pub(crate) fn script(options: &Options) -> Script {
     let (scene, mut script) = (Scene::of(options.seed), default_script(options));
     let (clients, keyspaces) = scene.parts();
-    for strain in clients {
-        script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(*strain) });
+    for action in clients {
+        script.lines.insert(0, Line { at: Micros(0), action: action.clone() });
     }
     if let Some(demand) = scene.demand() {
-        script.push(FAULTS_AT, Action::Strain(Strain::Await(None)));
-        script.push(FAULTS_AT, Action::Strain(demand));
+        script.push(FAULTS_AT, Action::Await(None));
+        script.push(FAULTS_AT, demand);
     }
     let random = Random::named(options.seed, "sharding");
     let mut draft = Draft {
@@ -138,14 +138,14 @@ struct Draft<'a> {
 impl Draft<'_> {
     /// Rehearsals and cancelled attempts, and then one that stays, all before `until`.
     fn shard(&mut self, keyspace: u8, until: Micros) {
-        self.operate(Strain::Rehearse(keyspace), [300, 1_500]);
+        self.operate(Action::Rehearse(keyspace), [300, 1_500]);
         let last_at = self.at + Micros(self.random.below(until.since(self.at).0.max(1)));
         while self.at + Micros::from_secs(2) < last_at {
-            self.operate(Strain::Shard(keyspace), [50, 900]);
+            self.operate(Action::Shard(keyspace), [50, 900]);
             self.add_fault();
-            self.operate(Strain::Cancel(keyspace), [30, 400]);
+            self.operate(Action::Cancel(keyspace), [30, 400]);
         }
-        self.operate(Strain::Shard(keyspace), [300, 900]);
+        self.operate(Action::Shard(keyspace), [300, 900]);
         if self.has_faults && self.at + Micros::from_secs(4) < until && self.random.chance(1, 2) {
             self.add_rival(keyspace);
         }
@@ -153,17 +153,17 @@ impl Draft<'_> {
         self.at = until;
     }
 
-    fn operate(&mut self, line: Strain, [low_ms, high_ms]: [u64; 2]) {
+    fn operate(&mut self, line: Action, [low_ms, high_ms]: [u64; 2]) {
         self.at = self.at + Micros(self.random.between(low_ms * 1_000, high_ms * 1_000));
-        self.script.push(self.at, Action::Strain(line));
+        self.script.push(self.at, line);
     }
 
     /// The copier stands still with its calls under way. The operator begins again on another node, and then it goes on.
     fn add_rival(&mut self, keyspace: u8) {
         self.at = self.at + Micros(self.random.between(20_000, 300_000));
         self.script.push(self.at, Action::Pause(self.copier));
-        self.operate(Strain::Cancel(keyspace), [1_600, 2_000]);
-        self.operate(Strain::Shard(keyspace), [400, 600]);
+        self.operate(Action::Cancel(keyspace), [1_600, 2_000]);
+        self.operate(Action::Shard(keyspace), [400, 600]);
         self.script
             .push(self.at + Micros(self.random.between(200_000, 1_000_000)), Action::Resume(self.copier));
     }
@@ -176,7 +176,7 @@ impl Draft<'_> {
         let to =
             (from + Micros(self.random.between(100_000, 3_500_000))).min(FAULTS_AT + self.options.safety);
         let ms = self.random.between(50, 1_500) as u32;
-        let lag = |ms| Action::Strain(Strain::NodeLag(node, ms));
+        let lag = |ms| Action::NodeLag(node, ms);
         let (begin, end) = match self.random.below(6) {
             _ if !self.has_faults || to <= from => return,
             0 | 1 => (lag(ms), lag(0)),

@@ -4,7 +4,6 @@ use super::nemesis::LOAD_AT;
 use crate::base::Micros;
 use crate::sim::options::Options;
 use crate::sim::script::{NODE_COUNT_MAX, Script};
-use alloc::string::String;
 
 /// Most nodes that a seed draws by itself, with those that join later.
 pub(crate) const DRAWN_COUNT_MAX: u8 = 8;
@@ -28,19 +27,6 @@ impl Options {
     /// Whether it has more nodes than a seed draws.
     pub(crate) fn is_large(&self) -> bool {
         self.nodes > DRAWN_COUNT_MAX
-    }
-    /// Reads a script for these options, and refuses one that names a node which the run cannot have.
-    ///
-    /// An earlier version may have drawn more nodes for the same seed. So unless the size was chosen, the run gets further nodes for
-    /// its script, up to the most that any seed draws.
-    pub fn read_script(&mut self, text: &str, is_size_chosen: bool) -> Result<Script, String> {
-        let count_max = self.node_count().max(if is_size_chosen { 0 } else { DRAWN_COUNT_MAX });
-        loop {
-            match Script::parse_among(text, self.node_count()) {
-                Err(_) if self.node_count() < count_max => self.joiners += 1,
-                read => return read.map_err(|error| error.among(count_max)),
-            }
-        }
     }
 }
 
@@ -73,8 +59,8 @@ mod tests {
     #[test]
     fn scripts_of_the_largest_cluster_read_back() {
         for seed in 0..30 {
-            let (mut options, script) = Profile::ALL[0].draw_sized(seed, Some(NODE_COUNT_MAX)).unwrap();
-            assert_eq!(options.read_script(&script.to_string(), true), Ok(script));
+            let (options, script) = Profile::ALL[0].draw_sized(seed, Some(NODE_COUNT_MAX)).unwrap();
+            assert_eq!(Script::parse_among(&script.to_string(), options.node_count()), Ok(script));
         }
     }
 
@@ -83,20 +69,6 @@ mod tests {
         for (name, nodes) in [("default", 2), ("default", 129), ("slow", 4), ("folders", 10)] {
             assert!(Profile::named(name).unwrap().draw_sized(1, Some(nodes)).is_err(), "{name} {nodes}");
         }
-    }
-
-    #[test]
-    fn a_node_that_a_script_names_exists_or_is_refused() {
-        let read = |text: &str, is_size_chosen| {
-            let mut options = Options::calm(1, 3);
-            options.read_script(text, is_size_chosen).map(|_| options.node_count())
-        };
-        assert_eq!((read("at 0s start n0", false), read("at 0s start n7", false)), (Ok(3), Ok(8)));
-        for action in ["start n8", "cut n0 n8", "get n8 k", "hang n8 log"] {
-            let refusal = read(&alloc::format!("at 0s start n0\nat 1s {action}"), false).unwrap_err();
-            assert!(refusal.starts_with("line 2 of the script: `n8` is no node of this run"), "{refusal}");
-        }
-        assert!(read("at 0s start n3", true).unwrap_err().contains("n0 to n2;"));
     }
 
     #[test]

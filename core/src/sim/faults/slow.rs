@@ -8,7 +8,7 @@ use crate::base::{KeyspaceId, Micros, Random};
 use crate::ring::Mode;
 use crate::sim::checkers::bounds::HEALED_GRACE;
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, Line, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, Line, NodeIndex, Script};
 use crate::sim::workloads::key_of;
 use crate::sim::world::World;
 use alloc::vec::Vec;
@@ -120,18 +120,18 @@ pub(crate) fn script(options: &Options) -> Script {
     let (mut random, mut script) = (Random::named(options.seed, "slow"), starts(options));
     let scene = scene_of(options.seed);
     if random.chance(1, 3) {
-        script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Single) });
+        script.lines.insert(0, Line { at: Micros(0), action: Action::Single });
     }
     let (formed, nodes) = form(options, &script, |_| key_of(0, ""));
     let journals = if scene == [Part::Burst] { 64 } else { [1, 1, 12][random.below(3) as usize] };
-    script.push(formed, Action::Strain(Strain::Journals(journals)));
+    script.push(formed, Action::Journals(journals));
     script.push(formed, Action::Load(options.load));
     let at = formed + Micros(random.between(700_000, 900_000));
     let mut draft = Draft { random, script, nodes, at, patience_ms: PATIENCE_MS };
     scene.iter().for_each(|part| draft.add(*part));
     let Draft { mut script, patience_ms, .. } = draft;
     let heal = at + ONSET + Micros::from_millis(u64::from(JUDGED_MS + patience_ms));
-    script.push(at + ONSET, Action::Strain(Strain::Progress(patience_ms)));
+    script.push(at + ONSET, Action::Progress(patience_ms));
     script.push(heal, Action::Heal);
     // Clients rest until every request has to succeed again, which saves a third of the run's time.
     let again = heal + HEALED_GRACE;
@@ -175,8 +175,8 @@ impl Draft {
                 let ms = [50, 80, 150, 300][self.random.below(4) as usize];
                 self.slow_syncs(ms, (part == Part::SlowOwner).then_some(owner));
             }
-            Part::HungLog => self.strain(Strain::HungLog(first)),
-            Part::HungReads => self.strain(Strain::HungReads(first)),
+            Part::HungLog => self.act(Action::HungLog(first)),
+            Part::HungReads => self.act(Action::HungReads(first)),
             Part::OneWay => {
                 let count = if self.random.chance(1, 2) { 3 } else { self.nodes.len() };
                 let ways = self.random.between(1, 2);
@@ -192,21 +192,21 @@ impl Draft {
             }
             Part::Burst => {
                 let rate = self.random.between(62, 250) as u32;
-                self.strain(Strain::Narrow(rate));
+                self.act(Action::Narrow(rate));
 
-                self.script.push(self.at + ONSET + ONSET, Action::Strain(Strain::Burst(480)));
+                self.script.push(self.at + ONSET + ONSET, Action::Burst(480));
                 self.patience_ms += 600_000 / rate;
             }
             Part::LongJobs => {
                 let ms = [400, 400, 1_000, 3_000][self.random.below(4) as usize];
-                self.strain(Strain::Work(ms));
+                self.act(Action::Work(ms));
                 // A request may wait for a job that is given up, and for the same job at the next owner.
                 self.patience_ms += 2 * ms;
             }
             Part::LowAndDead => {
                 let (low, dead) = if self.random.chance(1, 2) { (owner, other) } else { (other, owner) };
                 // Before the load, so that the disk is measured before data is added.
-                self.script.push(self.at - Micros::from_millis(1_000), Action::Strain(Strain::Low(low)));
+                self.script.push(self.at - Micros::from_millis(1_000), Action::Low(low));
                 self.script.push(self.at, Action::Kill(dead));
             }
             Part::Crashes => self.crashes(owner),
@@ -221,12 +221,12 @@ impl Draft {
             }
         }
     }
-    fn strain(&mut self, strain: Strain) {
-        self.script.push(self.at, Action::Strain(strain));
+    fn act(&mut self, action: Action) {
+        self.script.push(self.at, action);
     }
     fn slow_syncs(&mut self, ms: u32, only: Option<NodeIndex>) {
         for node in self.nodes.clone().into_iter().filter(|node| only.is_none_or(|only| only == *node)) {
-            self.strain(Strain::Sync(node, ms));
+            self.act(Action::Sync(node, ms));
         }
         // A takeover needs three rounds of two syncs, and a request may wait for two steps before its own.
         self.patience_ms += 12 * ms;
@@ -293,8 +293,8 @@ mod tests {
     #[test]
     fn a_leader_that_is_heard_is_not_displaced_when_it_is_reported_down() {
         assert_clean_among(Mark::HeardLeaderReportedDown, 899_455_000_127, |script| {
-            script.has(|action| matches!(action, Action::Strain(Strain::Narrow(..=71))))
-                && !script.has(|action| *action == Action::Strain(Strain::Single))
+            script.has(|action| matches!(action, Action::Narrow(..=71)))
+                && !script.has(|action| *action == Action::Single)
         });
     }
 
@@ -310,7 +310,7 @@ mod tests {
         let options = options(0);
         let mut script = script(&options);
         for line in &mut script.lines {
-            if let Action::Strain(Strain::Progress(ms)) = &mut line.action {
+            if let Action::Progress(ms) = &mut line.action {
                 *ms = 40;
             }
         }

@@ -7,7 +7,7 @@ use crate::base::{Micros, Random};
 use crate::ring::Mode;
 use crate::sim::checkers::bounds::HEALED_GRACE;
 use crate::sim::options::{FaultLevels, Options};
-use crate::sim::script::{Action, Line, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, Line, NodeIndex, Script};
 use crate::sim::workloads::key_of;
 
 /// The lengths of pauses in milliseconds. The longer ones outlast the request time, and get a node marked down.
@@ -51,14 +51,14 @@ pub(crate) fn options(seed: u64) -> Options {
 pub(crate) fn script(options: &Options) -> Script {
     let (mut random, mut script) = (Random::named(options.seed, "stalls"), starts(options));
     if random.chance(1, 2) {
-        script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Single) });
+        script.lines.insert(0, Line { at: Micros(0), action: Action::Single });
     }
     let (formed, nodes) = form(options, &script, |_| key_of(0, ""));
     // With slower syncs most pauses meet a step that is under way.
     let sync_ms = [0, 10, 30][random.below(3) as usize];
-    nodes.iter().for_each(|node| script.push(formed, Action::Strain(Strain::Sync(*node, sync_ms))));
+    nodes.iter().for_each(|node| script.push(formed, Action::Sync(*node, sync_ms)));
     script.push(formed, Action::Load(options.load));
-    script.push(formed, Action::Strain(Strain::Patient));
+    script.push(formed, Action::Patient);
 
     let (mut at, mut last) = (formed + Micros::from_millis(700), &nodes[..0]);
     let (mut series, mut longest_series) = (Micros(0), Micros(0));
@@ -81,7 +81,7 @@ pub(crate) fn script(options: &Options) -> Script {
 
     let further_secs = (longest_series.since(BACKLOG_COVERED).as_millis() / 1_000) as u32;
     let patience_ms = PATIENCE_MS + (12 + SYNCS_PER_SECOND * further_secs) * sync_ms;
-    script.push(formed, Action::Strain(Strain::Progress(patience_ms)));
+    script.push(formed, Action::Progress(patience_ms));
     let heal = at + Micros::from_millis(u64::from(patience_ms) + 300);
     script.push(heal, Action::Heal);
     script.push(heal, Action::Load(0));
@@ -118,12 +118,12 @@ mod tests {
         for seed in [2, 4] {
             let options = Options { nodes: 5, ..options(seed) };
             let mut script = starts(&options);
-            script.lines.insert(0, Line { at: Micros(0), action: Action::Strain(Strain::Single) });
+            script.lines.insert(0, Line { at: Micros(0), action: Action::Single });
             let (formed, nodes) = form(&options, &script, |_| key_of(0, ""));
             for (millis, action) in [
                 (0, Action::Load(options.load)),
-                (0, Action::Strain(Strain::Patient)),
-                (0, Action::Strain(Strain::Progress(800))),
+                (0, Action::Patient),
+                (0, Action::Progress(800)),
                 (1_000, Action::Pause(nodes[0])),
                 (3_500, Action::Resume(nodes[0])),
                 (3_680, Action::Pause(nodes[0])),

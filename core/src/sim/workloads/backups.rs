@@ -24,7 +24,7 @@ use crate::ring::Mode;
 use crate::sim::checkers::Backup;
 use crate::sim::cluster::{Host, Timer};
 use crate::sim::options::Options;
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 use crate::sim::verdict::Checker;
 use alloc::{boxed::Box, format, string::String, vec::Vec};
 
@@ -99,7 +99,7 @@ struct Request {
 impl Backups {
     /// Returns `None` unless the script has a line `backups`.
     pub fn of(options: &Options, script: &Script) -> Option<Backups> {
-        script.has(|action| *action == Action::Strain(Strain::Backups)).then(|| Backups {
+        script.has(|action| *action == Action::Backups).then(|| Backups {
             random: Random::named(options.seed, "backups"),
             jobs: Vec::new(),
             requests: Pending::new(),

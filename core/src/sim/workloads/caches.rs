@@ -15,7 +15,7 @@ use crate::sim::checkers::{
 };
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 use crate::value::{Call, Command, Item, Transaction};
 use alloc::{boxed::Box, format, string::String, vec::Vec};
 use limits::Limits;
@@ -44,7 +44,7 @@ impl Caches {
     /// `None` unless the script has a line `cache`.
     pub fn of(options: &Options, script: &Script) -> Option<Caches> {
         let bytes_max = script.lines.iter().find_map(|line| match line.action {
-            Action::Strain(Strain::Cache(bytes)) => Some(u64::from(bytes)),
+            Action::Cache(bytes) => Some(u64::from(bytes)),
             _ => None,
         })?;
         let mut random = Random::named(options.seed, "caches");
@@ -130,11 +130,11 @@ impl Workload for Caches {
 
     fn on_line(&mut self, cx: &mut Context<'_>, action: &Action) {
         match *action {
-            Action::Strain(Strain::Limits { bytes_max, is_random }) => {
+            Action::Limits { bytes_max, is_random } => {
                 let evict = if is_random { EvictionPolicy::Random } else { EvictionPolicy::Soonest };
                 self.limits.want(CacheLimits { bytes_max: bytes_max.into(), ttl_max_ms: 0, evict });
             }
-            Action::Strain(Strain::Lag(ms)) => {
+            Action::Lag(ms) => {
                 let first = cx.cluster.owners_of(KEYSPACE, b"{c0}").first().copied();
                 for host in &mut cx.cluster.hosts {
                     host.strains.lag =

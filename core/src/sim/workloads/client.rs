@@ -6,7 +6,7 @@ use crate::ring::Mode;
 use crate::sim::checkers::{Asked, Ends, History, OpNumber, Seen, value_of};
 use crate::sim::cluster::WALL_AT_START_MS;
 use crate::sim::options::Options;
-use crate::sim::script::{Action, Habit, Script, Strain};
+use crate::sim::script::{Action, Habit, Script};
 use crate::value::Call;
 use crate::version::{Cell, Resolve, encode_context};
 use alloc::format;
@@ -43,13 +43,11 @@ impl Habits {
     pub fn of(options: &Options, script: &Script) -> Habits {
         let habits = Habits::drawn(options);
         let habit = script.lines.iter().find_map(|line| match line.action {
-            Action::Strain(Strain::Clients(habit)) => Some(habit),
+            Action::Clients(habit) => Some(habit),
             _ => None,
         });
         match habit {
-            _ if script.has(|action| matches!(action, Action::Strain(Strain::Progress(_)))) => {
-                habits.patient()
-            }
+            _ if script.has(|action| matches!(action, Action::Progress(_))) => habits.patient(),
             Some(Habit::Stubborn) => habits.stubborn(),
             Some(Habit::Hasty) => habits.hasty(),
             Some(Habit::Repeating) => habits.repeating(),

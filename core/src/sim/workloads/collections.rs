@@ -16,7 +16,7 @@ use crate::node::Input;
 use crate::ring::{Keyspace, Mode};
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 use crate::sim::verdict::Checker;
 use alloc::{format, string::String, vec, vec::Vec};
 use probes::Probes;
@@ -59,7 +59,7 @@ impl Collections {
     /// Returns `None` unless the script has a line `collections`, and database 0 is strong.
     pub fn of(options: &Options, script: &Script) -> Option<Collections> {
         let mut random = Random::named(options.seed, "collections");
-        let is_wanted = script.has(|action| *action == Action::Strain(Strain::Collections));
+        let is_wanted = script.has(|action| *action == Action::Collections);
         (is_wanted && options.mode == Mode::Strong).then(|| Collections {
             flush_at: random.chance(1, 4).then(|| Micros(random.between(3_000_000, 10_000_000))),
             random,

@@ -14,7 +14,7 @@ use crate::sim::checkers::Check;
 use crate::sim::checkers::own_writes::{KeyHistory, Outcome};
 use crate::sim::cluster::{Audits, Timer};
 use crate::sim::options::Options;
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 use crate::sim::verdict::Checker;
 use crate::version::{Cell, Resolve};
 use alloc::{collections::VecDeque, format, string::String, vec, vec::Vec};
@@ -81,7 +81,7 @@ fn shared_key(client: ClientId) -> String {
 impl KeyOrder {
     /// Returns `None` unless the script has a line `pipelines`, and database 0 is available.
     pub fn of(options: &Options, script: &Script) -> Option<KeyOrder> {
-        let is_wanted = script.has(|action| *action == Action::Strain(Strain::Pipelines));
+        let is_wanted = script.has(|action| *action == Action::Pipelines);
         (is_wanted && options.mode == Mode::Available).then(|| KeyOrder {
             random: Random::named(options.seed, "key order"),
             threads: Threads::new(Random::named(options.seed, "threads")),

@@ -14,7 +14,7 @@ use crate::ring::{Mode, View};
 use crate::sim::checkers::{Check, Notified, Writes};
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 use crate::sim::verdict::Checker;
 use crate::value::{Call, Change, Command, Response, Transaction};
 use alloc::{boxed::Box, format, vec::Vec};
@@ -52,7 +52,7 @@ struct Listener {
 impl Listeners {
     /// `None` unless the script has a line `listen`, and the keyspace is strong.
     pub fn of(options: &Options, script: &Script) -> Option<Listeners> {
-        let is_wanted = script.lines.iter().any(|line| line.action == Action::Strain(Strain::Listen));
+        let is_wanted = script.lines.iter().any(|line| line.action == Action::Listen);
         (is_wanted && options.mode == Mode::Strong).then(|| Listeners {
             random: Random::named(options.seed, "listeners"),
             writes: Writes::default(),

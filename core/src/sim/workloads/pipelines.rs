@@ -18,7 +18,7 @@ use crate::sim::checkers::serial::{Command, Finding, KEY_COUNT, Operation, Outco
 use crate::sim::checkers::{Check, masters};
 use crate::sim::cluster::{Audits, Timer};
 use crate::sim::options::Options;
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 use crate::sim::verdict::Checker;
 use crate::value::{Item, Response, integer};
 use alloc::{collections::VecDeque, format, string::String, vec, vec::Vec};
@@ -60,7 +60,7 @@ impl Pipelines {
     /// Returns `None` unless the script has a line `pipelines`, and database 0 is strong.
     pub fn of(options: &Options, script: &Script) -> Option<Pipelines> {
         let mut random = Random::named(options.seed, "pipelines");
-        let is_wanted = script.has(|action| *action == Action::Strain(Strain::Pipelines));
+        let is_wanted = script.has(|action| *action == Action::Pipelines);
         let redirections = Redirections::of(script);
         let is_sharded_later = sharding::is_wanted(script, KEYSPACE);
         let lane_count = match redirections {

@@ -5,7 +5,7 @@ use crate::base::{BTreeMap, Random, Slot};
 use crate::ring::slot_of;
 use crate::sim::checkers::masters::node_at;
 use crate::sim::checkers::serial::Command;
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 use alloc::{format, vec::Vec};
 
 /// So many slots are used, each of them one lane.
@@ -30,7 +30,7 @@ impl Redirections {
     /// Returns `None` unless the script gives a node such a port.
     pub fn of(script: &Script) -> Option<Redirections> {
         let with_port = script.lines.iter().filter_map(|line| match line.action {
-            Action::Strain(Strain::ClusterPort(node)) => Some(node),
+            Action::ClusterPort(node) => Some(node),
             _ => None,
         });
         let nodes: Vec<NodeIndex> = with_port.collect();

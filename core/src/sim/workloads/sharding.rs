@@ -8,7 +8,7 @@ use crate::node::Input;
 use crate::ring::{ShardingRequest, Transition, View};
 use crate::sim::cluster::{Audits, Timer};
 use crate::sim::options::Options;
-use crate::sim::script::{Action, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, NodeIndex, Script};
 use crate::sim::verdict::Checker;
 use alloc::{format, string::String};
 
@@ -27,9 +27,9 @@ pub fn is_wanted(script: &Script, keyspace: KeyspaceId) -> bool {
 
 fn request_of(action: &Action) -> Option<ShardingRequest> {
     let (number, transition) = match *action {
-        Action::Strain(Strain::Shard(number)) => (number, Transition::Begin),
-        Action::Strain(Strain::Rehearse(number)) => (number, Transition::Rehearse),
-        Action::Strain(Strain::Cancel(number)) => (number, Transition::Cancel),
+        Action::Shard(number) => (number, Transition::Begin),
+        Action::Rehearse(number) => (number, Transition::Rehearse),
+        Action::Cancel(number) => (number, Transition::Cancel),
         _ => return None,
     };
     Some(ShardingRequest { keyspace: KeyspaceId(number), transition })

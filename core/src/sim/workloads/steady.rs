@@ -14,7 +14,7 @@ use crate::ring::Mode;
 use crate::sim::checkers::Check;
 use crate::sim::cluster::Timer;
 use crate::sim::options::Options;
-use crate::sim::script::{Action, NodeIndex, Strain};
+use crate::sim::script::{Action, NodeIndex};
 use crate::value::{Call, Command, Expiry, Item, Response, Transaction, Watch};
 use alloc::{format, vec, vec::Vec};
 use bytes::Bytes;
@@ -257,10 +257,10 @@ impl Workload for Steady {
 
     fn on_line(&mut self, cx: &mut Context<'_>, action: &Action) {
         match *action {
-            Action::Strain(Strain::Burst(count)) => self.burst(cx, count),
-            Action::Strain(Strain::Fill(count)) => self.fill(cx, count),
-            Action::Strain(Strain::Work(ms)) => self.work_ms = ms,
-            Action::Strain(Strain::Journals(count)) => self.journals = count,
+            Action::Burst(count) => self.burst(cx, count),
+            Action::Fill(count) => self.fill(cx, count),
+            Action::Work(ms) => self.work_ms = ms,
+            Action::Journals(count) => self.journals = count,
             Action::Heal => self.work_ms = 0,
             _ => {}
         }

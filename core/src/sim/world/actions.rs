@@ -8,7 +8,7 @@ use crate::message::Protocols;
 use crate::ring::Mode;
 use crate::sim::checkers::{Check, ends_order};
 use crate::sim::cluster::{Arrival, Event, Host, Leaving, Way, leave_little, leave_room};
-use crate::sim::script::{Action, DiskMood, NodeIndex, Strain};
+use crate::sim::script::{Action, DiskMood, NodeIndex};
 use crate::sim::verdict::Checker;
 
 impl World {
@@ -22,6 +22,7 @@ impl World {
             // Others keep hints for a node that can write nothing, and yet it answers reads.
             (0..self.cluster.hosts.len()).for_each(|index| self.cluster.trouble(NodeIndex(index as u8)));
         }
+        let (now, span) = (self.cluster.now, |ms| Micros::from_millis(u64::from(ms)));
         match action {
             Action::Start(node) => self.start(node),
             Action::Kill(node) => self.crash(node, false),
@@ -69,7 +70,7 @@ impl World {
             }
             Action::Network(rates) => self.cluster.network.set_rates(rates),
             Action::Slow(node, ms) => {
-                self.cluster.network.set_slow(node, Micros::from_millis(u64::from(ms)));
+                self.cluster.network.set_slow(node, span(ms));
                 self.cluster.emit(node, Kind::Slowed, &[ms]);
             }
             Action::Lose(node, permille) => {
@@ -88,7 +89,6 @@ impl World {
                     self.each_workload(|workload, cx| workload.start(cx));
                 }
             }
-            Action::Ask(..) | Action::Call(..) | Action::Disconnect(_) => {}
             Action::PowerAll => {
                 self.cluster.power_cut_at = Some(self.cluster.now);
                 for index in 0..self.cluster.hosts.len() {
@@ -96,7 +96,43 @@ impl World {
                 }
             }
             Action::Heal => self.heal(),
-            Action::Strain(strain) => self.strain(strain),
+            Action::Sync(node, ms) if let Some(host) = self.cluster.host(node) => {
+                host.strains.sync = span(ms)
+            }
+            Action::NodeLag(node, ms) if let Some(host) = self.cluster.host(node) => {
+                host.strains.lag = span(ms)
+            }
+            Action::HungLog(node) if let Some(host) = self.cluster.host(node) => {
+                host.strains.is_log_hung = true
+            }
+            Action::HungReads(node) if let Some(host) = self.cluster.host(node) => {
+                host.strains.are_reads_hung = true
+            }
+            Action::Low(node) | Action::Small(node) if let Some(host) = self.cluster.host(node) => {
+                host.mood = DiskMood::Full;
+                leave_little(&mut host.disks, if action == Action::Low(node) { 25 } else { 16 });
+            }
+            Action::Size(node, bytes) if let Some(host) = self.cluster.host(node) => {
+                host.disks.iter_mut().for_each(|disk| disk.faults_mut().capacity_bytes = Some(bytes.into()))
+            }
+            Action::Settled => self.checkers.keys.demand_settled(&self.cluster, &mut self.findings),
+            Action::Turns(micros) => self.gathering = Micros(u64::from(micros)),
+            Action::Protocol(node, number) if let Some(host) = self.cluster.host(node) => {
+                host.release.is_older_installed = number == Protocols::ALL.oldest
+            }
+            Action::LeadZone(node, zone) => self.ask_for_lead_zone(node, zone),
+            Action::Room(node, bytes) if let Some(host) = self.cluster.host(node) => {
+                host.strains.has_little_room = leave_room(&mut host.disks, bytes.into());
+            }
+            Action::Damage(node) if let Some(host) = self.cluster.host(node) => host.damage_tables(now),
+            Action::Plan(at, node) => self.read_plan(at, node),
+            Action::Moved => self.checkers.moves.demand_moved(&self.cluster, &mut self.findings),
+            Action::Narrow(rate) => self.cluster.network.rate = rate,
+            Action::Progress(ms) if let Some(progress) = &mut self.checkers.progress => {
+                progress.demand(now, span(ms))
+            }
+            // The other lines are for the workloads, or name a node that the run does not have.
+            _ => {}
         }
         self.each_workload(|workload, cx| workload.on_line(cx, &action));
     }
@@ -126,50 +162,6 @@ impl World {
             {
                 self.start(node);
             }
-        }
-    }
-
-    fn strain(&mut self, strain: Strain) {
-        let (now, span) = (self.cluster.now, |ms| Micros::from_millis(u64::from(ms)));
-        match strain {
-            Strain::Sync(node, ms) if let Some(host) = self.cluster.host(node) => {
-                host.strains.sync = span(ms)
-            }
-            Strain::NodeLag(node, ms) if let Some(host) = self.cluster.host(node) => {
-                host.strains.lag = span(ms)
-            }
-            Strain::HungLog(node) if let Some(host) = self.cluster.host(node) => {
-                host.strains.is_log_hung = true
-            }
-            Strain::HungReads(node) if let Some(host) = self.cluster.host(node) => {
-                host.strains.are_reads_hung = true
-            }
-            Strain::Low(node) | Strain::Small(node) if let Some(host) = self.cluster.host(node) => {
-                host.mood = DiskMood::Full;
-                leave_little(&mut host.disks, if strain == Strain::Low(node) { 25 } else { 16 });
-            }
-            Strain::Size(node, bytes) if let Some(host) = self.cluster.host(node) => {
-                host.disks.iter_mut().for_each(|disk| disk.faults_mut().capacity_bytes = Some(bytes.into()))
-            }
-            Strain::Settled => self.checkers.keys.demand_settled(&self.cluster, &mut self.findings),
-            Strain::Turns(micros) => self.gathering = Micros(u64::from(micros)),
-            Strain::Protocol(node, number) if let Some(host) = self.cluster.host(node) => {
-                host.release.is_older_installed = number == Protocols::ALL.oldest
-            }
-            Strain::LeadZone(node, zone) => self.ask_for_lead_zone(node, zone),
-            Strain::Room(node, bytes) if let Some(host) = self.cluster.host(node) => {
-                host.strains.has_little_room = leave_room(&mut host.disks, bytes.into());
-            }
-            Strain::Damage(node) if let Some(host) = self.cluster.host(node) => host.damage_tables(now),
-            Strain::Plan(at, node) => self.read_plan(at, node),
-            Strain::Moved => self.checkers.moves.demand_moved(&self.cluster, &mut self.findings),
-            Strain::Narrow(rate) => self.cluster.network.rate = rate,
-
-            Strain::Progress(ms) if let Some(progress) = &mut self.checkers.progress => {
-                progress.demand(now, span(ms))
-            }
-            // The other lines are for the workloads, or name a node that the run does not have.
-            _ => {}
         }
     }
 }

@@ -40,7 +40,7 @@ use crate::ring::View;
 use crate::sim::checkers::{Checkers, Counts, Findings, History};
 use crate::sim::cluster::{Arrival, Cluster, DiskCall, Event, WorkloadId, failure};
 use crate::sim::options::Options;
-use crate::sim::script::{Action, HAS_SERVER_PROFILES, NodeIndex, Script, Strain};
+use crate::sim::script::{Action, HAS_SERVER_PROFILES, NodeIndex, Script};
 use crate::sim::verdict::{Checker, Violation};
 use crate::sim::workloads::{Context, Teller, Workload, Workloads, sender_of};
 use alloc::sync::Arc;
@@ -156,7 +156,7 @@ impl World {
                 }
                 self.cluster.now = self.cluster.now.max(line_at);
                 let action = self.cluster.script.lines[self.cluster.next_line].action.clone();
-                if let Action::Strain(Strain::Await(node)) = action
+                if let Action::Await(node) = action
                     && self.awaiting.puts_off(&mut self.cluster, &mut self.findings, node)
                 {
                     return true;
