@@ -6,20 +6,18 @@
 use core::fmt;
 
 macro_rules! bugs {
-    ($($(#[$doc:meta])* $variant:ident = $name:literal,)* ; $($retired:ident = $retired_name:literal,)*) => {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
         /// A bug to be caught.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         pub enum Bug {
             $($(#[$doc])* $variant,)*
-            $(#[doc = "Retired with the code that it was in: it has no effect."] $retired,)*
         }
         impl Bug {
-            /// All that have an effect.
+            /// All of them.
             pub const ALL: &'static [Bug] = &[$(Bug::$variant),*];
-            const RETIRED: &'static [Bug] = &[$(Bug::$retired),*];
             /// The name on the command line.
             pub const fn name(self) -> &'static str {
-                match self { $(Bug::$variant => $name,)* $(Bug::$retired => $retired_name,)* }
+                match self { $(Bug::$variant => $name,)* }
             }
         }
     };
@@ -226,16 +224,12 @@ bugs! {
     JoinerVotesAtOnce = "joiner-votes-at-once",
     /// A snapshot goes on behind pages that a crash has lost, because they had skipped the commit log.
     UnloggedPagesTrusted = "unlogged-pages-trusted",
-    ;
-    RegistersNotTransferred = "registers-not-transferred",
-    RemovedKeyTakesAnything = "removed-key-takes-anything",
-    RemovedRequestsForgotten = "removed-requests-forgotten",
 }
 
 impl Bug {
     /// The bug of that name.
     pub fn named(name: &str) -> Option<Bug> {
-        Bug::ALL.iter().chain(Bug::RETIRED).copied().find(|bug| bug.name() == name)
+        Bug::ALL.iter().copied().find(|bug| bug.name() == name)
     }
 }
 

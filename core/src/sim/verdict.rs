@@ -122,9 +122,6 @@ pub fn checker_of(bug: Bug) -> Checker {
         | Bug::AwayWithoutJournals
         | Bug::OldFolderBelieved
         | Bug::LossNotNoticed
-        | Bug::RegistersNotTransferred
-        | Bug::RemovedKeyTakesAnything
-        | Bug::RemovedRequestsForgotten
         | Bug::WatchOverlooksDeletion
         | Bug::OwnRegistersImported => Checker::C1,
         Bug::OldRequestHandedOn
