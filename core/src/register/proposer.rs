@@ -2,9 +2,6 @@
 //!
 //! A proposer asks silent voters again, and gives up when a voter has promised a greater ballot or when time runs out. A
 //! random pause then keeps two proposers from stopping each other again and again.
-//!
-//! After a decision it still holds the promises of a majority. As long as nobody else has asked for a greater ballot it goes
-//! on under the same one, with the next step, and needs one question instead of two.
 
 use super::{Answer, Proposal, Question};
 use crate::base::{MemberId, Members, Micros, Random};
@@ -18,6 +15,8 @@ const RESEND: Micros = Micros::from_millis(120);
 const ATTEMPT: Micros = Micros::from_millis(1_500);
 /// The longest pause after an attempt that met a greater ballot.
 const PAUSE_MAX: Micros = Micros::from_millis(1_000);
+/// The step of every proposal, because each value gets a ballot of its own.
+const STEP: u32 = 0;
 
 /// One member's attempts to change a register. Only answers to the ballot of the attempt under way count.
 #[derive(Debug, Clone)]
@@ -29,29 +28,15 @@ pub struct Proposer<V> {
     round: u64,
     /// Shortest pause after an attempt that met a greater ballot. It doubles up to [`PAUSE_MAX`], and half of it is drawn.
     pause: Micros,
-    /// What was promised last, if nobody is known to have been promised more since.
-    held: Option<Promised>,
     attempt: Option<Attempt<V>>,
     /// No attempt before this.
     not_before: Micros,
     conflicts: u32,
-    /// How much longer than usual its questions and their answers take.
-    way: Micros,
-}
-
-/// The promise of a majority of these voters to take no smaller ballot.
-#[derive(Debug, Clone)]
-struct Promised {
-    ballot: Ballot,
-    voters: Electorate,
-    /// The last one under this ballot.
-    step: u32,
 }
 
 #[derive(Debug, Clone)]
 struct Attempt<V> {
     ballot: Ballot,
-    step: u32,
     voters: Electorate,
     /// Promises of phase 1, with what had been accepted.
     promises: SmallVec<(MemberId, Option<Proposal<V>>), 3>,
@@ -78,27 +63,7 @@ impl<V: Clone> Proposer<V> {
     /// A proposer that has heard of no ballot yet, and the shortest pause that it makes.
     pub fn new(mut random: Random, pause: Micros) -> Proposer<V> {
         let nonce = random.next_u64();
-        let (not_before, conflicts) = (Micros(0), 0);
-        Proposer {
-            random,
-            nonce,
-            round: 0,
-            pause,
-            held: None,
-            attempt: None,
-            not_before,
-            conflicts,
-            way: Micros(0),
-        }
-    }
-    /// The same with a nonce of the caller's, who may then tell what proposers of this life had accepted.
-    pub fn with_nonce(self, nonce: u64) -> Proposer<V> {
-        Proposer { nonce, ..self }
-    }
-    /// Answers take this much longer than usual, for the value is large or the voters are slow. A question or an attempt that is
-    /// repeated sooner is only in its own way.
-    pub fn allow_for(&mut self, way: Micros) {
-        self.way = way;
+        Proposer { random, nonce, round: 0, pause, attempt: None, not_before: Micros(0), conflicts: 0 }
     }
     /// Whether an attempt is under way.
     pub fn is_busy(&self) -> bool {
@@ -115,7 +80,6 @@ impl<V: Clone> Proposer<V> {
     }
     /// The voters have changed: promises of the old ones count for nothing.
     pub fn reset(&mut self) {
-        self.held = None;
         self.attempt = None;
         self.conflicts = 0;
         self.not_before = Micros(0);
@@ -128,26 +92,8 @@ impl<V: Clone> Proposer<V> {
         voters: Electorate,
     ) -> impl Iterator<Item = (MemberId, Question<V>)> {
         self.round += 1;
-        self.held = None;
         let ballot = Ballot { round: self.round, member: me.0, nonce: self.nonce };
-        self.attempt.insert(Attempt::new(now + self.way, ballot, 0, voters, None)).questions()
-    }
-    /// Takes over the promises of these voters from a proposer of this life, whose last proposal under them was this one.
-    pub fn resume(&mut self, ballot: Ballot, step: u32, voters: Electorate) {
-        self.on_round(ballot.round);
-        self.held = Some(Promised { ballot, voters, step });
-    }
-    /// Whether the next value needs no new promises: see [`Proposer::go_on`].
-    pub fn holds_promise(&self) -> bool {
-        self.attempt.is_none() && self.held.is_some()
-    }
-    /// Proposes the value that follows the one decided last, under the promises that are held. Returns what to ask whom:
-    /// nothing if none are.
-    pub fn go_on(&mut self, now: Micros, value: V) -> impl Iterator<Item = (MemberId, Question<V>)> {
-        if let Some(Promised { ballot, voters, step }) = self.held.take() {
-            self.attempt = Some(Attempt::new(now + self.way, ballot, step + 1, voters, Some(value)));
-        }
-        self.attempt.iter().flat_map(Attempt::questions)
+        self.attempt.insert(Attempt::new(now, ballot, voters)).questions()
     }
     /// The value that follows the one of [`Step::Promised`]. Without one the attempt is over. Returns what to ask whom.
     pub fn propose(
@@ -160,8 +106,7 @@ impl<V: Clone> Proposer<V> {
         }
         if let Some(attempt) = &mut self.attempt {
             attempt.value = value;
-            attempt.deadline = attempt.deadline + self.way;
-            attempt.resend_at = now + self.way + RESEND;
+            attempt.resend_at = now + RESEND;
         }
         self.attempt.iter().flat_map(Attempt::questions)
     }
@@ -202,21 +147,20 @@ impl<V: Clone> Proposer<V> {
         let Some(attempt) = self.attempt.as_mut().filter(|attempt| attempt.has_asked(from, ballot)) else {
             return Step::Open;
         };
-        let Some(value) = attempt.value.clone().filter(|_| attempt.step == step) else { return Step::Open };
+        let Some(value) = attempt.value.clone().filter(|_| step == STEP) else { return Step::Open };
         if !attempt.accepted.contains(&from) {
             attempt.accepted.push(from);
         }
         if !attempt.voters.is_decided(|voter| attempt.accepted.contains(&voter)) {
             return Step::Open;
         }
-        let decided = self.attempt.take();
-        self.held = decided.map(|Attempt { ballot, step, voters, .. }| Promised { ballot, voters, step });
+        self.attempt = None;
         self.conflicts = 0;
         Step::Decided(value)
     }
     fn give_up(&mut self, now: Micros) {
         self.attempt = None;
-        let pause = Micros(self.pause.0 << self.conflicts.min(5)).min(PAUSE_MAX) + self.way;
+        let pause = Micros(self.pause.0 << self.conflicts.min(5)).min(PAUSE_MAX);
         self.conflicts = self.conflicts.saturating_add(1);
         self.not_before = now + Micros(self.random.between(pause.0 / 2, pause.0 * 3 / 2));
     }
@@ -227,7 +171,7 @@ impl<V: Clone> Proposer<V> {
         }
         let mut due = self.attempt.as_mut().filter(|attempt| attempt.resend_at <= now);
         if let Some(attempt) = &mut due {
-            attempt.resend_at = now + self.way + RESEND;
+            attempt.resend_at = now + RESEND;
         }
         due.map(|attempt| &*attempt).into_iter().flat_map(Attempt::questions)
     }
@@ -238,10 +182,10 @@ impl<V: Clone> Proposer<V> {
 }
 
 impl<V: Clone> Attempt<V> {
-    fn new(sent_at: Micros, ballot: Ballot, step: u32, voters: Electorate, value: Option<V>) -> Attempt<V> {
+    fn new(sent_at: Micros, ballot: Ballot, voters: Electorate) -> Attempt<V> {
         let (promises, accepted) = (SmallVec::new(), SmallVec::new());
         let (resend_at, deadline) = (sent_at + RESEND, sent_at + ATTEMPT);
-        Attempt { ballot, step, voters, promises, value, accepted, resend_at, deadline }
+        Attempt { ballot, voters, promises, value: None, accepted, resend_at, deadline }
     }
     fn has_asked(&self, voter: MemberId, ballot: Ballot) -> bool {
         self.ballot == ballot && self.voters.contains(voter)
@@ -251,12 +195,12 @@ impl<V: Clone> Attempt<V> {
     }
     /// The question of this phase, for each voter that has not answered it.
     fn questions(&self) -> impl Iterator<Item = (MemberId, Question<V>)> {
-        let (ballot, step) = (self.ballot, self.step);
+        let ballot = self.ballot;
         self.voters.members().filter_map(move |voter| {
             let question = match &self.value {
                 None if !self.has_promised(voter) => Question::Prepare(ballot),
                 Some(value) if !self.accepted.contains(&voter) => {
-                    Question::Accept(Proposal { ballot, step, value: value.clone() })
+                    Question::Accept(Proposal { ballot, step: STEP, value: value.clone() })
                 }
                 _ => return None,
             };

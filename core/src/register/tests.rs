@@ -31,8 +31,6 @@ struct World {
     proposers: Vec<Proposer<u64>>,
     messages: Vec<Message>,
     decided: Vec<u64>,
-    /// The last number that each proposer had decided.
-    last: [u64; PROPOSER_COUNT as usize],
     /// Answers with these needs wait for the disk.
     heeded: &'static [Needs],
 }
@@ -46,8 +44,8 @@ impl World {
         let proposers = (0..PROPOSER_COUNT)
             .map(|_| Proposer::new(random.fork("proposer"), Micros::from_millis(60)))
             .collect();
-        let (messages, decided, last) = (Vec::new(), Vec::new(), Default::default());
-        World { random, now: Micros(0), voters, proposers, messages, decided, last, heeded }
+        let (messages, decided) = (Vec::new(), Vec::new());
+        World { random, now: Micros(0), voters, proposers, messages, decided, heeded }
     }
     fn step(&mut self) {
         self.now = self.now + Micros::from_millis(self.random.below(5));
@@ -75,8 +73,6 @@ impl World {
         let proposer = &mut self.proposers[index];
         let questions: Vec<_> = if proposer.is_busy() || self.now < proposer.not_before() {
             proposer.tick(self.now).collect()
-        } else if proposer.holds_promise() && self.random.chance(3, 4) {
-            proposer.go_on(self.now, self.last[index] + 1).collect()
         } else {
             let voters = Electorate::new((0..self.voters.len() as u16).map(MemberId));
             proposer.start(self.now, MemberId(index as u16), voters).collect()
@@ -125,10 +121,7 @@ impl World {
                         let questions = it.propose(self.now, Some(found.unwrap_or(0) + 1)).collect();
                         self.ask(proposer, questions);
                     }
-                    Step::Decided(number) => {
-                        self.decided.push(number);
-                        self.last[proposer] = number;
-                    }
+                    Step::Decided(number) => self.decided.push(number),
                 }
             }
         }
@@ -161,14 +154,4 @@ fn an_answer_that_does_not_wait_for_the_disk_loses_increments() {
     for heeded in [&[Needs::Sync], &[Needs::Write]] {
         assert!((0..3_000).any(|seed| run(seed, heeded).1), "no harm done when only {heeded:?} is heeded");
     }
-}
-
-#[test]
-fn a_large_value_is_not_sent_again_while_it_is_on_its_way() {
-    let mut proposer = Proposer::new(Random::new(1), Micros::from_millis(5));
-    proposer.resume(Ballot::default(), 0, Electorate::new((0..3).map(MemberId)));
-    proposer.allow_for(Micros::from_millis(1_600));
-    assert_eq!(proposer.go_on(Micros(0), 7).count(), 3);
-    assert_eq!(proposer.tick(Micros::from_millis(1_600)).count(), 0);
-    assert_eq!(proposer.tick(Micros::from_millis(1_800)).count(), 3);
 }

@@ -93,12 +93,6 @@ impl Clock {
         if self.rest.0 <= wall { self.rest.1 } else { Hlc(0) }
     }
 
-    /// The greatest time that it may have given by `since`. After a start, or if others' clocks are ahead, it is ahead of the
-    /// wall clock.
-    pub fn shown_by(&self, since: Micros) -> Hlc {
-        let end = Hlc(Hlc::from_millis(since.as_millis()).0 | u64::from(u16::MAX));
-        end.max(self.shown_at_rest(since + APART))
-    }
     /// A time at `wall` for a request that was read late. Each is above the one before, so the requests of one client keep their
     /// order.
     pub fn late(&mut self, wall: Micros, is_awaited: bool) -> Hlc {
@@ -192,8 +186,8 @@ mod tests {
         let before = clock.next(at(1_500));
         clock.rested(at(1_500));
         clock.observe(Hlc::from_millis(3_400));
-        assert_eq!(clock.shown_by(at(1_450)), before);
+        assert_eq!(clock.shown_at_rest(at(1_700)), before);
         clock.rested(at(5_000));
-        assert_eq!(clock.shown_by(at(4_000)).millis(), 4_000, "a later rest says nothing of it");
+        assert_eq!(clock.shown_at_rest(at(4_000)), Hlc(0), "a later rest says nothing of it");
     }
 }
