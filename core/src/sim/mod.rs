@@ -35,10 +35,7 @@ pub use checkers::{
 pub use cluster::Digest;
 pub use faults::{Profile, calm_script, default_script};
 pub use options::{FaultLevels, Level, Options};
-pub use run::{
-    RunReport, digest_of, run, run_counted, run_counted_twice, run_options, run_twice, trace_of,
-    trace_of_script,
-};
+pub use run::{RunReport, digest_of, run, run_twice};
 pub use script::{
     Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Habit, Line, NODE_COUNT_MAX, NetworkRates,
     NodeIndex, SCRIPT_LINES_MAX, SLOW_MS_MAX, Script, ScriptError, ScriptProblem,

@@ -1,24 +1,21 @@
 //! Runs a simulation from its options to its report, for tests and the command line. A second run with the same options
 //! must give the same trace (C11).
 
-use super::checkers::{Check, Counts, History};
+use super::checkers::{Check, Counts};
 use super::cluster::Digest;
-use super::faults::default_script;
 use super::options::Options;
 use super::script::Script;
 use super::verdict::{Checker, Violation};
 use super::world::{LAST_ANSWERS, World};
 use crate::base::Micros;
 use alloc::{format, vec::Vec};
-use serde::Serialize;
 
 /// How a run ended.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunReport {
     /// What it was drawn from.
     pub seed: u64,
     /// The hash over all events.
-    #[serde(serialize_with = "hex")]
     pub trace_hash: u128,
     /// Promises broken; empty is good.
     pub violations: Vec<Violation>,
@@ -28,30 +25,23 @@ pub struct RunReport {
     pub operations: u32,
     /// How much virtual time went by.
     pub virtual_time: Micros,
-}
-
-fn hex<S: serde::Serializer>(value: &u128, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_str(&format_args!("{value:032x}"))
+    /// How much each checker has judged.
+    pub counts: Counts,
 }
 
 /// Runs a script to its end, lets the cluster settle and judges it.
 pub fn run(options: Options, script: Script) -> RunReport {
-    run_counted(options, script).0
-}
-
-/// Makes the same run as [`run`], and also returns how much each checker has judged.
-pub fn run_counted(options: Options, script: Script) -> (RunReport, Counts) {
     let mut world = World::new(options, script);
     finish(&mut world);
-    let report = RunReport {
+    RunReport {
         seed: world.cluster.options.seed,
         trace_hash: world.trace_hash(),
         violations: world.violations().to_vec(),
         events: world.event_count(),
         operations: world.history().len(),
         virtual_time: world.now(),
-    };
-    (report, world.counts().clone())
+        counts: world.counts().clone(),
+    }
 }
 
 fn finish(world: &mut World) {
@@ -69,46 +59,17 @@ pub fn digest_of(options: Options, script: Script) -> Digest {
     digest
 }
 
-/// Runs options with the script that their seed draws.
-pub fn run_options(options: Options) -> RunReport {
-    let script = default_script(&options);
-    run(options, script)
-}
-
-/// All events of options, run to the end of the script that their seed draws, and what clients asked and were told.
-/// Nothing is judged.
-pub fn trace_of(options: Options) -> (Vec<u32>, History) {
-    let script = default_script(&options);
-    trace_of_script(options, script)
-}
-
-/// The same with any script.
-pub fn trace_of_script(options: Options, script: Script) -> (Vec<u32>, History) {
-    let options = Options { keep_trace: true, ..options };
-    let end = script.end();
-    let mut world = World::new(options, script);
-    world.run_until(end);
-    world.seal();
-    (world.take_trace(), world.history().clone())
-}
-
-/// Runs the same options twice: C11.
-pub fn run_twice(options: Options) -> RunReport {
-    let script = default_script(&options);
-    run_counted_twice(options, script).0
-}
-
-/// Makes the run of [`run_counted`] twice, and compares the traces.
-pub fn run_counted_twice(options: Options, script: Script) -> (RunReport, Counts) {
-    let (mut report, mut counts) = run_counted(options.clone(), script.clone());
-    counts.add(Check::Determinism, 1);
+/// Makes the run of [`run`] twice, and compares the traces (C11).
+pub fn run_twice(options: Options, script: Script) -> RunReport {
+    let mut report = run(options.clone(), script.clone());
+    report.counts.add(Check::Determinism, 1);
     let again = run(options, script);
     if report.violations.is_empty() && again.trace_hash != report.trace_hash {
         let text =
             format!("the trace hash is {:032x}, and again {:032x}", report.trace_hash, again.trace_hash);
         report.violations.push(Violation { checker: Checker::C11, at: report.virtual_time, text });
     }
-    (report, counts)
+    report
 }
 
 #[cfg(test)]
@@ -120,6 +81,7 @@ mod tests {
     use crate::control::Setting;
     use crate::node::Input;
     use crate::ring::fixture;
+    use crate::sim::default_script;
 
     /// Runs a strong seed with its faults, while its nodes take turns to change the function libraries.
     fn violations_with_changing_libraries(seed: u64) -> Vec<Violation> {
@@ -183,25 +145,18 @@ mod tests {
     #[test]
     fn every_kind_of_event_happens() {
         let mut missing: BTreeSet<Kind> = Kind::ALL.iter().copied().collect();
+        let mut watch = |options: Options, script: Script| {
+            let end = script.end();
+            let mut world = World::new(Options { keep_trace: true, ..options }, script);
+            world.run_until(end);
+            world.seal();
+            records(&world.take_trace()).for_each(|record| _ = missing.remove(&record.kind));
+            missing.is_empty()
+        };
         // Seeds draw none of these.
-        let options = Options { keep_trace: true, ..Options::calm(1, 1) };
         let script = Script::parse("at 0s start n0\nat 1s slow n0 40\nat 1s lose n0 10").unwrap();
-        let mut world = World::new(options, script);
-        world.run_until(Micros::from_secs(2));
-        world.seal();
-        records(&world.take_trace()).for_each(|record| {
-            missing.remove(&record.kind);
-        });
-        for seed in 0..200 {
-            for options in [Options::drawn(seed), Options::strong(seed)] {
-                records(&trace_of(options).0).for_each(|record| {
-                    missing.remove(&record.kind);
-                });
-            }
-            if missing.is_empty() {
-                return;
-            }
-        }
-        panic!("never: {missing:?}");
+        watch(Options::calm(1, 1), script);
+        let mut runs = (0..200).flat_map(|seed| [Options::drawn(seed), Options::strong(seed)]);
+        assert!(runs.any(|options| watch(options.clone(), default_script(&options))), "never: {missing:?}");
     }
 }

@@ -80,7 +80,7 @@ fn lag_owners(options: &Options, script: &mut Script) {
 #[cfg(test)]
 mod tests {
     use crate::base::tests::Mark;
-    use crate::sim::{Check, Profile, run_counted};
+    use crate::sim::{Check, Profile, run};
     use alloc::vec::Vec;
 
     /// Runs the seeds with that remainder until their backups have met all these cases.
@@ -90,9 +90,9 @@ mod tests {
             let (options, script) = Profile::named("backups").unwrap().draw(seed);
             let mut judged_count = 0;
             let hits = Mark::hits_of(|| {
-                let (report, counts) = run_counted(options, script);
+                let report = run(options, script);
                 assert_eq!(report.violations, [], "seed {seed}");
-                judged_count = counts.of(Check::Backups);
+                judged_count = report.counts.of(Check::Backups);
             });
             assert!(hits.contains(&Mark::BackupOfSettledCluster), "seed {seed}");
             unmet.retain(|case| judged_count == 0 || !hits.contains(case));

@@ -192,16 +192,16 @@ impl Draft<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::sim::{Check, Profile, run_counted};
+    use crate::sim::{Check, Profile, run};
 
     #[test]
     fn each_scene_ends_with_a_switch_whose_copy_is_exact() {
         let mut switch_count = 0;
         for seed in (0..8).chain([10]) {
             let (options, script) = Profile::named("sharding").unwrap().draw(seed);
-            let (report, counts) = run_counted(options, script);
+            let report = run(options, script);
             assert_eq!(report.violations, [], "seed {seed}");
-            switch_count += counts.of(Check::Switches);
+            switch_count += report.counts.of(Check::Switches);
         }
         assert!(switch_count >= 5, "{switch_count} switches were judged");
     }

@@ -113,13 +113,13 @@ impl World {
 #[cfg(test)]
 mod tests {
     use crate::base::Bug;
-    use crate::sim::{Options, run_options};
+    use crate::sim::{Options, default_script, run};
 
     #[test]
     fn an_import_that_asks_no_other_owner_is_caught() {
         let is_caught = |seed| {
             let options = Options::sabotaged(seed, Bug::OwnRegistersImported).unwrap();
-            !run_options(options).violations.is_empty()
+            !run(options.clone(), default_script(&options)).violations.is_empty()
         };
         assert!((0..5).any(is_caught));
     }

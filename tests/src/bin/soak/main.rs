@@ -27,7 +27,7 @@ mod timeline;
 mod traffic;
 
 use kvorum_core::base::Bug;
-use kvorum_core::sim::{OpNumber, Options, Profile, Script, default_script, run, trace_of_script};
+use kvorum_core::sim::{OpNumber, Options, Profile, Script, World, default_script, run};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -130,7 +130,11 @@ fn one(seed: &str, words: &[&str]) -> Result<bool, String> {
 /// Prints what befell one key, by all members, in the order of the world's time.
 fn story((options, script): (Options, Script), key: &str) -> Result<bool, String> {
     use kvorum_core::base::trace::{Kind, records};
-    let (trace, history) = trace_of_script(options, script);
+    let end = script.end();
+    let mut world = World::new(Options { keep_trace: true, ..options }, script);
+    world.run_until(end);
+    world.seal();
+    let (trace, history) = (world.take_trace(), world.history());
     let index: Option<u32> = key.strip_prefix('k').and_then(|digits| digits.parse().ok());
     let is_name = |payload: &[u32]| {
         let bytes: Vec<u8> = payload[2..].iter().flat_map(|word| word.to_le_bytes()).collect();

@@ -3,7 +3,7 @@
 use super::{map_on_all_cores, on_all_cores, option};
 use kvorum_core::base::sabotage::IS_BUILT_IN;
 use kvorum_core::base::{Bug, Sabotage};
-use kvorum_core::sim::{Options, checker_of, default_script, run_counted, run_counted_twice};
+use kvorum_core::sim::{Options, checker_of, default_script, run, run_twice};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::panic::AssertUnwindSafe;
@@ -30,9 +30,8 @@ enum Verdict {
 fn try_bug(bug: Bug, seed: u64) -> Verdict {
     let options = Options::sabotaged(seed, bug).expect("`prepare` has checked the build");
     let script = default_script(&options);
-    let run = if bug == Bug::ProcessDependentOrder { run_counted_twice } else { run_counted };
-    let run =
-        |options: Options| std::panic::catch_unwind(AssertUnwindSafe(|| run(options, script.clone()).0));
+    let run = if bug == Bug::ProcessDependentOrder { run_twice } else { run };
+    let run = |options: Options| std::panic::catch_unwind(AssertUnwindSafe(|| run(options, script.clone())));
     // A broken machine may stop its process: that is a catch too, but not by the checker named for it.
     let Ok(report) = run(options.clone()) else { return Verdict::Other("panic".into()) };
     if report.violations.iter().any(|violation| violation.checker == checker_of(bug)) {

@@ -2,9 +2,7 @@
 
 use super::{map_on_all_cores, nodes, option, profiles};
 use kvorum_core::ring::Mode;
-use kvorum_core::sim::{
-    Check, Checker, Counts, Options, Profile, Script, digest_of, run_counted, run_counted_twice,
-};
+use kvorum_core::sim::{Check, Checker, Counts, Options, Profile, Script, digest_of, run, run_twice};
 use std::ops::Range;
 use std::time::Instant;
 
@@ -63,16 +61,16 @@ pub fn soak(range: Range<u64>, words: &[&str]) -> Result<bool, String> {
     let results = map_on_all_cores(range.clone(), |number| {
         let (options, script, flags) = runs.draw(number);
         let is_repeated = (number - range.start).is_multiple_of(twice_every);
-        let run = if is_repeated { run_counted_twice } else { run_counted };
+        let run = if is_repeated { run_twice } else { run };
         let promises_reads = options.mode == Mode::Available && options.r + options.w > options.n;
-        let (report, counts) = run(Options { judged_by, ..options }, script);
+        let report = run(Options { judged_by, ..options }, script);
         if let Some(violation) = report.violations.first() {
             println!("seed {}: {violation}\n  repeat with: kvorum sim {flags}", report.seed);
         }
-        (report, counts, promises_reads)
+        (report, promises_reads)
     });
-    let reports: Vec<_> = results.iter().map(|(report, ..)| report).collect();
-    let counts: Vec<_> = results.iter().map(|(_, counts, _)| counts).collect();
+    let reports: Vec<_> = results.iter().map(|(report, _)| report).collect();
+    let counts: Vec<_> = reports.iter().map(|report| &report.counts).collect();
     let idle = if counts.len() < COUNTED_RUNS_MIN { Vec::new() } else { print_counts(&counts) };
     let is_needed = |check: &&Check| judged_by.map_or(runs.needs(**check), |only| only == check.promise());
     let idle: Vec<_> = idle.iter().filter(is_needed).collect();
@@ -80,7 +78,7 @@ pub fn soak(range: Range<u64>, words: &[&str]) -> Result<bool, String> {
     println!(
         "stale reads were judged in {} of the {} runs with an available keyspace and R + W > N",
         counts.iter().filter(|it| it.of(Check::StaleReads) > 0).count(),
-        results.iter().filter(|(.., promises_reads)| *promises_reads).count()
+        results.iter().filter(|(_, promises_reads)| *promises_reads).count()
     );
     let failed = reports.iter().filter(|report| !report.violations.is_empty()).count();
     println!(
