@@ -219,7 +219,7 @@ pub enum Action {
     Turns(u32),
     /// The clients of single keys have this habit.
     Clients(Habit),
-    /// From its next start on, a node speaks up to this peer protocol. With the oldest one it plays the release before.
+    /// From its next start on, a node plays this build if the number is its newest peer protocol, or else the release before.
     Protocol(NodeIndex, u16),
     /// The steady clients write so many keys that do not compress, always the same ones.
     Fill(u32),

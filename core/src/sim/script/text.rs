@@ -217,7 +217,7 @@ fn parse_line(words: &[&str], node_count: u8) -> Result<Line, Wrong> {
         }
         ("protocol", [node, number])
             if let Ok(number) = number.parse()
-                && (Protocols::ALL.oldest..=Protocols::ALL.newest).contains(&number) =>
+                && number <= Protocols::ALL.newest =>
         {
             Action::Protocol(parse_node(node)?, number)
         }

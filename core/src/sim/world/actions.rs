@@ -118,7 +118,7 @@ impl World {
             Action::Settled => self.checkers.keys.demand_settled(&self.cluster, &mut self.findings),
             Action::Turns(micros) => self.gathering = Micros(u64::from(micros)),
             Action::Protocol(node, number) if let Some(host) = self.cluster.host(node) => {
-                host.release.is_older_installed = number == Protocols::ALL.oldest
+                host.release.is_older_installed = number < Protocols::ALL.newest
             }
             Action::LeadZone(node, zone) => self.ask_for_lead_zone(node, zone),
             Action::Room(node, bytes) if let Some(host) = self.cluster.host(node) => {
