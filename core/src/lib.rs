@@ -6,7 +6,8 @@
 //!
 //! # What the crate offers
 //!
-//! These modules and the types that they name, such as the ids and clocks in [`base`], stay compatible between releases:
+//! These modules, and the ids and clocks in [`base`], are for other programs. Their types may get further fields in a later
+//! release, so build them with their constructors.
 //!
 //! - [`storage`]: the interface to files, over a folder or in memory with simulated crashes;
 //! - [`lsm`]: the storage engine, a log-structured merge tree;
