@@ -83,7 +83,7 @@ impl Responder {
     /// Looks at the shard of a [`Task::Visit`]. That shard may have outputs afterwards.
     pub fn on_shard(&mut self, shard: &mut Shard) -> Task {
         let task = match (shard.backup(), self.query.clone()) {
-            (None, _) => Err("the node has not joined its cluster yet".into()),
+            (None, _) => Err("the node serves no key yet: see `kvorum status`".into()),
             (Some(source), _) if source.view().folder == Folder::Unchecked => {
                 Err("it is still checking its data folder".into())
             }

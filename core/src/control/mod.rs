@@ -254,7 +254,7 @@ impl Control {
     /// with it.
     pub fn keeping(topology: &Topology) -> Kept {
         let mut kept = Kept::default();
-        kept[usize::from(SLOT_TOPOLOGY)] = Some(encoded(topology));
+        kept[usize::from(SLOT_TOPOLOGY)] = Some(encoded(&Topology { protocol: 0, ..topology.clone() }));
         kept
     }
 

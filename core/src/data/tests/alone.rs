@@ -89,6 +89,8 @@ impl Alone {
             unreadable: Vec::new(),
             disk_queue: Vec::new(),
         };
+        // The members that it plays know no journals.
+        Arc::make_mut(&mut alone.view.topology).keyspaces.truncate(1);
         alone.tell(Input::View(Arc::new(alone.view.clone())));
         alone.come_home(0);
         alone

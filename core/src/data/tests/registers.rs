@@ -109,6 +109,7 @@ fn few_imports_are_under_way_and_stuck_ones_keep_no_others_waiting() {
 #[test]
 fn a_shard_serves_no_key_while_its_cluster_is_at_an_older_protocol() {
     for mut world in [World::strong(3, 3), World::new(3, 3)] {
+        world.patience = Micros::from_millis(300);
         for protocol in [0, 6] {
             world.set_protocol(protocol);
             let reply = ask(&mut world, 0, get("k"));

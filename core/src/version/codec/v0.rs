@@ -161,7 +161,7 @@ mod tests {
     #[test]
     fn a_later_cell_is_told_from_a_damaged_one() {
         let said = |bytes: &'static [u8]| Cell::decode(&Bytes::from_static(bytes)).unwrap_err();
-        assert_eq!(alloc::format!("{}", said(&[7, 1])), "written by format 6, this build reads 0 to 5");
+        assert_eq!(alloc::format!("{}", said(&[8, 1])), "written by format 7, this build reads 0 to 6");
         assert_eq!(said(&[0, 1]).newer(), None);
         assert_eq!(said(&[1, 9]).newer(), None);
     }
