@@ -35,6 +35,7 @@ const FOLDERS: &[Folder] = &[
     Folder::new("core/src/backup", AS_DECLARED),
     Folder::new("core/src/command", AS_DECLARED),
     Folder::new("core/src/command/connection", AS_DECLARED),
+    Folder::new("core/src/command/libraries", AS_DECLARED),
     Folder::new("native-server/src", AS_DECLARED),
     Folder::new("native-server/src/host", AS_DECLARED),
     Folder::new("native-server/src/api", AS_DECLARED),

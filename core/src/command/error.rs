@@ -23,6 +23,10 @@ impl From<TooCostly> for CommandError {
 pub fn err(message: impl Into<Cow<'static, str>>) -> CommandError {
     CommandError { code: "ERR", message: message.into() }
 }
+/// An error that says that the command has changed nothing.
+pub fn not_done(code: &'static str, why: impl core::fmt::Display) -> CommandError {
+    CommandError { code, message: format!("not done: {why}").into() }
+}
 /// What Redis says to options that do not fit.
 pub fn syntax() -> CommandError {
     err("syntax error")

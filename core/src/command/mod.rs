@@ -3,7 +3,7 @@
 //! Read `route` first. A command becomes one [`Op`](crate::data::Op) with an [`Answer`] that encodes its reply, or a [`Task`] of several
 //! requests. `transaction` has `MULTI` and `WATCH`, `keyspace` the commands about all keys, and `session` what they leave
 //! for later commands. `connection` decides when each command of a client starts, and `cluster_client` which commands of a
-//! client of Redis Cluster are redirected.
+//! client of Redis Cluster are redirected. `libraries` changes the function libraries.
 //!
 //! `command` knows no sockets, no users and no Lua, and it is told what time it is. Each module imports only those above it in this file.
 
@@ -24,6 +24,8 @@ mod wait;
 
 mod cluster_client;
 pub mod library_fence;
+
+pub mod libraries;
 
 mod task;
 
@@ -49,7 +51,7 @@ pub use connection::{
     RunningTask, SLEEP_MAX, Ticket, WINDOW_BYTES, Written, large_bytes,
 };
 pub use error::{
-    CommandError, err, integer, is, no_member, not_in_transaction, syntax, unknown_command,
+    CommandError, err, integer, is, no_member, not_done, not_in_transaction, syntax, unknown_command,
     unknown_subcommand, wrong_arity,
 };
 pub use keyspace::{AllKeys, route_all_keys, script_call};

@@ -88,6 +88,11 @@ pub struct MemberSnapshot {
 }
 
 impl MemberSnapshot {
+    /// Whether it is not down, and the link to it works.
+    pub fn is_in_reach(&self) -> bool {
+        self.liveness != Liveness::Down && !self.is_unreachable
+    }
+
     pub(super) fn new(
         now: Micros,
         member: &Member,

@@ -218,6 +218,11 @@ impl Libraries {
         position_in(&self.all, name).ok().map(|at| &self.all[at])
     }
 
+    /// Finds a library by its name, if it has that code.
+    pub fn with_code(&self, name: &[u8], code: &[u8]) -> Option<&Arc<Library>> {
+        self.named(name).filter(|library| library.code == code)
+    }
+
     /// Finds a function by its name in any case.
     pub fn function(&self, name: &[u8]) -> Option<(&Library, &Function)> {
         let hash = hash_of(name);

@@ -21,7 +21,7 @@ pub use observe::hub::Hub;
 
 use crate::host::stream::Stream;
 use crate::reactor::{AdminCallReceiver, Shared};
-use cluster::{client_calls, clock, zone};
+use cluster::{client_calls, clock, libraries, zone};
 use http::{early, login};
 use keys::console::CONSOLE_COUNT_MAX;
 use std::net::TcpListener;
@@ -73,7 +73,9 @@ pub fn start(
     let ((stop, mut stopped), (end, ended)) = (watch::channel(false), mpsc::channel());
     let serve = move || {
         let served = runtime.block_on(async {
-            let admin = state::start(shared.clone(), CONSOLE_COUNT_MAX);
+            let (library_sender, library_calls) = tokio::sync::mpsc::unbounded_channel();
+            let admin = state::start(shared.clone(), CONSOLE_COUNT_MAX, library_sender);
+            tokio::spawn(libraries::serve(admin.clone(), library_calls));
             if shared.settings.certificates.is_on() {
                 tokio::spawn(clock::report_lag(admin.clone()));
             }

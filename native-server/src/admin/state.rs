@@ -6,10 +6,12 @@ pub mod members;
 pub mod usage;
 
 use crate::reactor::Shared;
-use kvorum_core::base::Epoch;
+use crate::shared::access::Actor;
+use kvorum_core::command::CommandError;
+use kvorum_core::command::libraries::LibraryRequest;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use tokio::sync::{Mutex, Semaphore, watch};
+use tokio::sync::{Mutex, Semaphore, mpsc, oneshot, watch};
 
 /// The node as the admin port sees it. Clones share everything.
 #[derive(Clone)]
@@ -17,7 +19,8 @@ pub struct Admin {
     pub shared: Arc<Shared>,
     /// Held while the cluster decides a change of users for this node.
     pub changing_users: Arc<Mutex<()>>,
-    pub libraries: Arc<LibraryTurns>,
+    /// Leads to the task that changes the function libraries.
+    pub library_calls: mpsc::UnboundedSender<LibraryCall>,
     /// Each open console holds a permit.
     pub consoles: Arc<Semaphore>,
     /// The requests that the admin port has sent to shards.
@@ -26,23 +29,25 @@ pub struct Admin {
     cpu_before: watch::Receiver<usage::CpuSample>,
 }
 
-/// The changes of function libraries at this node take turns in each of their parts.
-#[derive(Default)]
-pub struct LibraryTurns {
-    pub compiling: Mutex<()>,
-    pub deciding: Mutex<()>,
-    /// No call can run libraries from before this epoch.
-    pub enforced: Mutex<Epoch>,
+/// A client's change of the function libraries.
+pub struct LibraryCall {
+    pub actor: Actor,
+    pub request: LibraryRequest,
+    pub answer: oneshot::Sender<Result<(), CommandError>>,
 }
 
 /// Creates the state, and spawns the tasks that maintain it.
-pub fn start(shared: Arc<Shared>, console_count_max: usize) -> Admin {
+pub fn start(
+    shared: Arc<Shared>,
+    console_count_max: usize,
+    library_calls: mpsc::UnboundedSender<LibraryCall>,
+) -> Admin {
     let pool = members::Pool::default();
     tokio::spawn(pool.clone().prune());
     Admin {
         shared,
         changing_users: Arc::default(),
-        libraries: Arc::default(),
+        library_calls,
         consoles: Arc::new(Semaphore::new(console_count_max)),
         request_count: Arc::default(),
         pool,

@@ -4,10 +4,10 @@
 use super::arguments::CommandError;
 use super::census::Census;
 use super::client::ListedClient;
-use super::script::LibrarySource;
 use crate::host::resp::{OwnedArgs, Protocol};
 use crate::shared::access::{Actor, Change, Credentials, Login, LoginError};
 use bytes::Bytes;
+use kvorum_core::command::libraries::LibraryRequest;
 use kvorum_core::value::EventClasses;
 use std::collections::BTreeMap;
 
@@ -28,31 +28,6 @@ pub enum AdminCall {
     SetKeyspaceEvents(EventClasses),
     /// Have the node follow changes, because this command needs that.
     AwaitFeed(OwnedArgs),
-}
-
-/// A change of the function libraries.
-#[derive(Debug)]
-pub struct LibraryRequest {
-    /// The subcommand.
-    pub command: LibraryCommand,
-    /// Its client sends it to each master. So it succeeds if it is done already.
-    pub may_be_repeated: bool,
-}
-
-/// The subcommands of `FUNCTION` that change the libraries.
-#[derive(Debug)]
-pub enum LibraryCommand {
-    /// `LOAD`.
-    Load {
-        /// The libraries. A Redis client sends one.
-        sources: Vec<LibrarySource>,
-        /// `REPLACE`.
-        replaces: bool,
-    },
-    /// `DELETE` of that name.
-    Delete(Bytes),
-    /// `FLUSH`.
-    Flush,
 }
 
 /// The result of an [`AdminCall`].

@@ -1,14 +1,15 @@
 //! Plans `FUNCTION`. It lists the libraries of this node's view, and leaves changes to the admin thread.
 
-use super::admin_call::{AdminCall, LibraryCommand, LibraryRequest};
+use super::admin_call::AdminCall;
 use super::arguments::{CommandError, err, is, no_member, unknown_subcommand, wrong_arity};
 use super::node::NodeFacts;
 use super::plan::Plan;
-use super::script::LibrarySource;
+use super::script::parse_library;
 use super::session::Session;
 use super::table::Spec;
 use crate::host::resp::{Args, Replies};
 use bytes::Bytes;
+use kvorum_core::command::libraries::{LibraryCommand, LibraryRequest};
 use kvorum_core::command::matching::Matching;
 use kvorum_core::ring::{Function, Libraries, Library};
 
@@ -54,7 +55,7 @@ fn load(args: Args<'_>) -> Result<LibraryCommand, CommandError> {
     if let Some(option) = (2..last).map(|at| args.get(at)).find(|option| !is(option, "replace")) {
         return Err(err(format!("Unknown option given: {}", shown(option))));
     }
-    Ok(LibraryCommand::Load { sources: vec![LibrarySource::parse(args.get(last))?], replaces: last > 2 })
+    Ok(LibraryCommand::Load { sources: vec![parse_library(args.get(last))?], replaces: last > 2 })
 }
 
 fn flush(args: Args<'_>) -> Result<LibraryCommand, CommandError> {

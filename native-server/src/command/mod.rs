@@ -63,7 +63,7 @@ mod sentinel;
 
 mod dispatch;
 
-pub use admin_call::{AdminCall, AdminCallDone, LibraryCommand, LibraryRequest};
+pub use admin_call::{AdminCall, AdminCallDone};
 pub use arguments::CommandError;
 pub use census::Census;
 pub use client::{ClientInfo, ListedClient};
@@ -78,7 +78,7 @@ pub use monitor::Monitors;
 pub use node::{CommandStats, NodeFacts, NodeLoad, NodeSettings, Sentinel};
 pub use plan::Plan;
 pub use pubsub::leave_shard_channel;
-pub use script::{CpuMeter, LibrarySource, Lua, Scripts};
+pub use script::{CpuMeter, Lua, Scripts, compile_library, parse_library};
 pub use session::Session;
 pub use slow_log::{OwnWork, SlowCommand, Summary, begins_with_key};
 pub use table::{CommandId, Row, Verb, find, specs};

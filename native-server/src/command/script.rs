@@ -22,4 +22,4 @@ pub use limits::{COMPILED_BYTES_IN_PLACE, CpuMeter};
 pub use local::LocalRun;
 pub use lua::check;
 pub use scripts::{Script, Scripts, name_of};
-pub use source::LibrarySource;
+pub use source::{compile_library, parse_library};

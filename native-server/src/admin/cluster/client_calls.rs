@@ -6,21 +6,22 @@
 
 use super::spread::{WAIT_MAX, confirm};
 use super::{libraries, named_clients, subscribers};
-use crate::admin::http::response::{bad, problem};
+use crate::admin::http::response::{bad, failed};
 use crate::admin::state::Admin;
 use crate::command::rights::no_member;
-use crate::command::{AdminCall, AdminCallDone, CommandError, LibraryCommand};
+use crate::command::{AdminCall, AdminCallDone, CommandError};
 use crate::reactor::{Caller, Mail, ShardMail};
 use crate::shared::access::{Actor, Change, User, Users, random};
 use crate::shared::feed::Demand;
 use axum::extract::State;
-use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
 use kvorum_core::base::Epoch;
+use kvorum_core::command::libraries::LibraryCommand;
+use kvorum_core::command::not_done;
 use kvorum_core::control::{Input, MemberSnapshot, Setting, UsersRequest};
-use kvorum_core::ring::{Liveness, View};
+use kvorum_core::ring::View;
 use kvorum_core::value::EventClasses;
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,7 +65,7 @@ pub async fn serve(admin: Admin, mut calls: UnboundedReceiver<(Caller, AdminCall
                         }
                         _ => AdminCallDone::Set,
                     };
-                    libraries::change(&admin, &actor, request)
+                    libraries::change(&admin, actor, request)
                         .await
                         .map_or_else(AdminCallDone::Failed, |()| done)
                 }
@@ -131,8 +132,7 @@ pub async fn add_users(
     let kept: Vec<&str> = users.iter().filter(is_kept).map(|user| user.name.as_str()).collect();
     match change_users(&admin, &actor, &Change::Add(users.iter().cloned().collect())).await {
         Ok(_) => Json(kept).into_response(),
-        Err(error) if error.code == "ERR" => bad(&error.message),
-        Err(error) => problem(StatusCode::SERVICE_UNAVAILABLE, error.code, error.message.into()),
+        Err(error) => failed(error),
     }
 }
 
@@ -145,10 +145,6 @@ fn described(change: &Change) -> String {
             format!("restored users: {}", users.iter().map(|user| &*user.name).collect::<Vec<_>>().join(" "))
         }
     }
-}
-
-fn not_done(code: &'static str, why: impl std::fmt::Display) -> CommandError {
-    CommandError { code, message: format!("not done: {why}").into() }
 }
 
 /// Has the cluster decide a change, and returns how many users it concerned.
@@ -215,9 +211,7 @@ async fn decide(admin: &Admin, request: UsersRequest) -> Arc<View> {
 
 /// Waits until the members that answer have adopted that epoch, so that a new user can log in on any of them.
 async fn spread(admin: &Admin, epoch: Epoch) {
-    let is_behind = |member: &MemberSnapshot| {
-        member.epoch < epoch && member.liveness != Liveness::Down && !member.is_unreachable
-    };
+    let is_behind = |member: &MemberSnapshot| member.epoch < epoch && member.is_in_reach();
     while admin.control_snapshot().await.is_some_and(|snapshot| snapshot.members.iter().any(is_behind)) {
         sleep(LOOK_EVERY).await;
     }

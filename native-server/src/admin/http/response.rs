@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::ws::{Message, WebSocket};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use kvorum_core::command::CommandError;
 use std::time::Duration;
 
 /// A client that takes no message for this long counts as gone.
@@ -17,6 +18,12 @@ pub fn problem(status: StatusCode, code: &str, message: String) -> Response {
 /// The request itself is wrong.
 pub fn bad(message: &str) -> Response {
     problem(StatusCode::BAD_REQUEST, "ERR", message.into())
+}
+
+/// Passes on the error of a command. Only `ERR` says that the request itself is wrong.
+pub fn failed(error: CommandError) -> Response {
+    let status = if error.code == "ERR" { StatusCode::BAD_REQUEST } else { StatusCode::SERVICE_UNAVAILABLE };
+    problem(status, error.code, error.message.into())
 }
 
 /// The same request may succeed later.
