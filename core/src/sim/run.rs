@@ -76,38 +76,8 @@ pub fn run_twice(options: Options, script: Script) -> RunReport {
 mod tests {
     use super::*;
     use crate::base::BTreeSet;
-    use crate::base::tests::{Mark, rounds, seed};
     use crate::base::trace::{Kind, records};
-    use crate::control::Setting;
-    use crate::node::Input;
-    use crate::ring::fixture;
     use crate::sim::default_script;
-
-    /// Runs a strong seed with its faults, while its nodes take turns to change the function libraries.
-    fn violations_with_changing_libraries(seed: u64) -> Vec<Violation> {
-        let options = Options::strong(seed);
-        let mut world = World::new(options.clone(), default_script(&options));
-        for (id, at_ms) in (1..).zip((0..world.script().end().as_millis()).step_by(400)) {
-            world.run_until(Micros::from_millis(at_ms));
-            let (running, cluster) = (world.cluster.running(), &mut world.cluster);
-            let Some(&node) = running.get(id as usize % running.len().max(1)) else { continue };
-            if let Some(view) = cluster.view_of(node) {
-                let libraries = fixture::loaded(&view.topology.libraries, &format!("{id}"), id);
-                cluster.deliver(cluster.now, node, Input::Set(Setting::Libraries(libraries)));
-            }
-        }
-        finish(&mut world);
-        world.violations().to_vec()
-    }
-
-    #[test]
-    fn jobs_go_on_through_changes_of_the_libraries_and_no_promise_breaks() {
-        assert!(Mark::JobPassesFence.is_hit_by(|| {
-            for seed in (0..rounds(6)).map(seed) {
-                assert_eq!(violations_with_changing_libraries(seed), [], "seed {seed}");
-            }
-        }));
-    }
 
     #[test]
     fn disks_are_not_compared_between_the_slices_of_a_step() {

@@ -64,6 +64,7 @@
 //! at 0s listen                           further clients follow the changes of a strong keyspace, at every node
 //! at 0s cluster-port NODE                it has a port for clients of Redis Cluster, and those of `pipelines` are such
 //! at 0s backups                          backups are made while clients ask, and one when the cluster has settled
+//! at 0s functions                        further clients change function libraries and call their functions
 //! at 0s single                           the cluster is founded with its first strong keyspace single
 //! at 0s ring TOKENS                      it is founded with the placement `ring`
 //! at 0s cache BYTES                      further clients create a cache of that size, overfill it, and let fields expire
@@ -84,7 +85,7 @@ pub use text::{ScriptError, ScriptProblem};
 use crate::base::{Micros, Order};
 use alloc::vec::Vec;
 
-/// Whether this build simulates backups and sharding. The npm package offers neither, and its module has a limit on its size.
+/// Whether this build simulates backups, sharding and functions. The npm package offers none of them, and its module has a limit on its size.
 pub(crate) const HAS_SERVER_PROFILES: bool = !cfg!(target_family = "wasm");
 /// Most lines of a script: far beyond any run, so that a wrong file is refused before it fills memory.
 pub const SCRIPT_LINES_MAX: usize = 10_000;

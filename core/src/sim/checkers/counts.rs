@@ -38,6 +38,7 @@ checks! {
     Watch, C1, "commits whose watched key had changed";
     Walks, C1, "walks over a keyspace that is being sharded";
     Preflight, C1, "commands whose count in the preflight was held against the rehearsal";
+    Functions, C1, "calls of functions, held against the changes of their libraries";
     Switches, C2, "switches whose targets were compared with their source";
     Jobs, C2, "jobs of queues";
     Deliveries, C2, "entries of a stream with consumer groups";

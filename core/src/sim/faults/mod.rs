@@ -17,6 +17,7 @@ mod caches;
 mod cluster;
 mod damage;
 mod folders;
+mod functions;
 mod joins;
 mod large;
 mod moves;

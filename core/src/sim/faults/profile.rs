@@ -38,6 +38,8 @@ enum Source {
     Cluster,
     /// Runs of `strong`, in which single keyspaces are sharded.
     Sharding,
+    /// Runs of `strong`, in which function libraries change.
+    Functions,
 }
 
 impl Profile {
@@ -150,6 +152,11 @@ impl Profile {
             summary: "single databases that are sharded while they serve",
             source: Source::Sharding,
         },
+        Profile {
+            name: "functions",
+            summary: "function libraries that change while leaders are paused or cut off",
+            source: Source::Functions,
+        },
     ];
 
     const fn of(
@@ -166,8 +173,10 @@ impl Profile {
 
     /// The profile of that name, if this build has it.
     pub fn named(name: &str) -> Option<Profile> {
-        let is_built =
-            |it: &Profile| HAS_SERVER_PROFILES || !matches!(it.source, Source::Backups | Source::Sharding);
+        let is_built = |it: &Profile| {
+            HAS_SERVER_PROFILES
+                || !matches!(it.source, Source::Backups | Source::Sharding | Source::Functions)
+        };
         Profile::ALL.iter().copied().filter(is_built).find(|profile| profile.name == name)
     }
 
@@ -180,6 +189,7 @@ impl Profile {
             Source::Backups => &[Backups],
             Source::Cluster => &[Pipelines, Redirections, Masters],
             Source::Sharding => &[Switches, Walks, Preflight],
+            Source::Functions => &[Functions],
             Source::Queues => &[Jobs, Deliveries, Watch],
             Source::Hazard(Hazard::Joins) => &[Settled],
             Source::Hazard(Hazard::Moves) => &[Zones, Plans, Room, Moves],
@@ -246,7 +256,10 @@ impl Profile {
             Source::Backups if HAS_SERVER_PROFILES => (super::backups::options(seed), None),
             Source::Cluster => (super::cluster::options(seed), None),
             Source::Sharding if HAS_SERVER_PROFILES => (super::sharding::options(seed), None),
-            Source::Backups | Source::Sharding => unreachable!("this build names no such profile"),
+            Source::Functions if HAS_SERVER_PROFILES => (super::functions::options(seed), None),
+            Source::Backups | Source::Sharding | Source::Functions => {
+                unreachable!("this build names no such profile")
+            }
             Source::BugScenes => (options_for(bug_of(seed), seed), None),
         }
     }
@@ -260,6 +273,9 @@ impl Profile {
             (Source::Cluster, _) => return with_ring(options, super::cluster::script(options)),
             (Source::Sharding, _) if HAS_SERVER_PROFILES => {
                 return with_ring(options, super::sharding::script(options));
+            }
+            (Source::Functions, _) if HAS_SERVER_PROFILES => {
+                return with_ring(options, super::functions::script(options));
             }
             (_, Some(hazard)) => hazard.script(options),
             (_, None) => return with_ring(options, default_script(options)),

@@ -251,6 +251,8 @@ pub enum Action {
     NodeLag(NodeIndex, u32),
     /// Further clients change large collections in a single keyspace of their own, and walk over its keys.
     Collections,
+    /// Further clients change function libraries and call their functions.
+    Functions,
 }
 
 impl Action {

@@ -242,6 +242,7 @@ fn parse_line(words: &[&str], node_count: u8) -> Result<Line, Wrong> {
             Action::Cancel(parse_bounded(number, KEYSPACE_COUNT_MAX - 1)?)
         }
         ("lag", [node, ms]) => Action::NodeLag(parse_node(node)?, parse_bounded(ms, SLOW_MS_MAX)?),
+        ("functions", []) if HAS_SERVER_PROFILES => Action::Functions,
         ("collections", []) if HAS_SERVER_PROFILES => Action::Collections,
         ("backups", []) if HAS_SERVER_PROFILES => Action::Backups,
         ("patient", []) => Action::Patient,
@@ -423,6 +424,7 @@ impl fmt::Display for Line {
             Action::Rehearse(number) => write!(f, "rehearse {number}"),
             Action::Cancel(number) => write!(f, "cancel {number}"),
             Action::NodeLag(node, ms) => write!(f, "lag {node} {ms}"),
+            Action::Functions => f.write_str("functions"),
             Action::Collections => f.write_str("collections"),
             Action::Backups => f.write_str("backups"),
             Action::Patient => f.write_str("patient"),

@@ -12,6 +12,7 @@ mod caches;
 mod calls;
 mod client;
 mod collections;
+mod functions;
 mod guest;
 mod key_order;
 mod keys;
@@ -24,12 +25,12 @@ mod steady;
 mod workers;
 mod write_once;
 
-pub(crate) use bank::Teller;
 #[cfg(test)]
-pub(crate) use bank::audit_script;
+pub(crate) use bank::{Teller, audit_script};
 pub use calls::{CallEnd, CallNumber};
 pub use connection::commands;
 pub(super) use context::{Context, sender_of};
+pub(super) use functions::StandIn;
 pub use guest::{Guest, GuestAnswer, SubmitError};
 pub(super) use steady::{FILL_BYTES, FILL_EVERY_MS, key_of};
 
@@ -48,6 +49,7 @@ use client::has_wild_clocks;
 use collections::Collections;
 use core::any::Any;
 use core::fmt;
+use functions::Functions;
 use key_order::KeyOrder;
 use keys::KeyClients;
 use listeners::Listeners;
@@ -129,6 +131,7 @@ impl Workloads {
             KeyOrder::of(options, script).map(boxed),
             if HAS_SERVER_PROFILES { Collections::of(options, script).map(boxed) } else { None },
             if HAS_SERVER_PROFILES { Operator::of(options, script).map(boxed) } else { None },
+            if HAS_SERVER_PROFILES { Functions::of(options, script).map(boxed) } else { None },
         ];
         Workloads {
             keys: KeyClients::new(options, script),

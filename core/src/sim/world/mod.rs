@@ -42,7 +42,7 @@ use crate::sim::cluster::{Arrival, Cluster, DiskCall, Event, WorkloadId, failure
 use crate::sim::options::Options;
 use crate::sim::script::{Action, HAS_SERVER_PROFILES, NodeIndex, Script};
 use crate::sim::verdict::{Checker, Violation};
-use crate::sim::workloads::{Context, Teller, Workload, Workloads, sender_of};
+use crate::sim::workloads::{Context, StandIn, Workload, Workloads, sender_of};
 use alloc::sync::Arc;
 use alloc::{format, string::String, vec::Vec};
 use awaiting::Awaiting;
@@ -364,18 +364,17 @@ impl World {
                     self.with_workload(sender, |workload, cx| workload.on_reply(cx, number, reply));
                 }
                 Output::MakeSteps(shard) => {
-                    self.cluster.hosts[usize::from(at.0)].with_tools(
-                        shard,
-                        &mut Teller,
-                        |node, mut tools| node.make_steps(shard, &mut tools),
-                    );
+                    let host = &mut self.cluster.hosts[usize::from(at.0)];
+                    host.with_tools(shard, &mut StandIn::of(host), |node, mut tools| {
+                        node.make_steps(shard, &mut tools)
+                    });
                 }
                 // It runs at once, and its end comes when its work would be done.
                 Output::Job(shard, job) => {
                     let host = &mut self.cluster.hosts[usize::from(at.0)];
-                    if let Some(took) =
-                        host.with_tools(shard, &mut Teller, |node, tools| node.run_job(shard, job, tools))
-                    {
+                    if let Some(took) = host.with_tools(shard, &mut StandIn::of(host), |node, tools| {
+                        node.run_job(shard, job, tools)
+                    }) {
                         let (ends_at, what) =
                             (self.cluster.now + took, Arrival::Input(Input::Job(shard, job)));
                         self.cluster.queue.add(ends_at, Event::Arrives { at, life: host.life, what });
