@@ -13,8 +13,8 @@ const SLOW = new Set(["count", "compact"]);
  * @typedef {[number: number, result: unknown, fault: ReturnType<typeof faultOf> | undefined]} Answer
  * @typedef {object} Packet Requests that a tab made at the same time.
  * @property {Request[]} packet
- * @property {number} [session] which the answers repeat: a tab begins a new one with each leader
- * @property {number} [settled] the tab has the answers of all its writes below this number
+ * @property {number} session which the answers repeat: a tab begins a new one with each leader
+ * @property {number} settled the tab has the answers of all its writes below this number
  * @typedef {object} Tab
  * @property {string} id
  * @property {(message: object) => void} post
@@ -96,7 +96,7 @@ export class Leader {
     this.#common.postMessage(presence.isRemoved ? { removed: store } : { leader: this.#own.id, tab: this.#own.tab, store, term });
   }
   /** @param {Tab} tab @param {Packet} packet */
-  async #serve(tab, { packet, session, settled = 0 }) {
+  async #serve(tab, { packet, session, settled }) {
     const looking = this.#parts.presence.lookForRead();
     if (looking !== undefined) await looking;
     if (this.#parts.pool.isShort) await this.#grow();
@@ -125,7 +125,7 @@ export class Leader {
     }
     this.#answer(tab, session, answers);
   }
-  /** @param {Tab} tab @param {number | undefined} session @param {Promise<Answer>[]} pending */
+  /** @param {Tab} tab @param {number} session @param {Promise<Answer>[]} pending */
   #answer(tab, session, pending) {
     const posted = Promise.all(pending).then((all) => {
       this.#answering.delete(posted);
@@ -144,7 +144,7 @@ export class Leader {
   }
   /**
    * Begins a request. What is refused at once is thrown.
-   * @param {Tab} tab @param {number | undefined} session @param {string} method @param {any} argument
+   * @param {Tab} tab @param {number} session @param {string} method @param {any} argument
    * @returns {unknown}
    */
   #do(tab, session, method, argument) {
@@ -196,11 +196,11 @@ export class Leader {
    * Does a write, unless an earlier leader has done it.
    * @param {Tab} tab
    * @param {"write" | "swap"} method
-   * @param {{ operations: any[], expected?: Uint8Array, durability: import("./engine.js").Durability, serial?: number }} write
+   * @param {{ operations: any[], expected?: Uint8Array, durability: import("./engine.js").Durability, serial: number }} write
    */
   #write(tab, method, { operations, expected, durability, serial }) {
     const { engine, receipts } = this.#parts;
-    const found = serial === undefined ? "new" : receipts.find(tab.id, serial);
+    const found = receipts.find(tab.id, serial);
     if (found === "done") return Promise.resolve(engine.write([], durability)).then(() => (method === "swap" ? { isDone: true } : undefined));
     if (found === "overtaken") {
       if (method === "swap") return engine.getMany([operations[0].key]).then(([value]) => ({ isDone: false, found: value }));
@@ -208,8 +208,7 @@ export class Leader {
     }
     const result = method === "write" ? engine.write(operations, durability) : engine.swap(operations[0], expected, durability);
     // A swap that finds another value says so without a promise.
-    if (serial === undefined) receipts.interrupt();
-    else if (result instanceof Promise) receipts.add(tab.id, serial, engine.ticket);
+    if (result instanceof Promise) receipts.add(tab.id, serial, engine.ticket);
     return result;
   }
   /** @param {number} [count] */

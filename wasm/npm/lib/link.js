@@ -28,7 +28,7 @@ const FROZEN_ASKS_MAX = 2;
  * @property {(error: KvorumError) => void} onTrouble nobody serves the store now, so what waits should fail
  * @property {(error: KvorumError) => void} onEnded nobody will ever again
  * @property {() => boolean} isWaiting whether a call waits for an answer
- * @typedef {{ leader: string, tab?: string, store?: string, term?: number }} Announcement
+ * @typedef {{ leader: string, tab: string, store: string, term: number }} Announcement
  */
 
 /**
@@ -100,10 +100,6 @@ export class Link {
   get isReady() {
     return this.#leader !== null && !this.#isSilent;
   }
-  /** Whether the leader is of the released version, which knows neither `swap` nor `compact`. */
-  get isLeaderOld() {
-    return this.#leader !== null && this.#leader.store === undefined;
-  }
   /** @param {import("./leader.js").Request[]} packet @param {number} settled */
   send(packet, settled) {
     if (this.#outbox !== null) this.#outbox.postMessage({ from: this.#id, session: this.session, packet, settled });
@@ -157,9 +153,9 @@ export class Link {
   #onAnnounced(next) {
     // A leader takes a tab for gone unless it sees its lock.
     if (!this.#sharesLocks && !this.#candidate?.isAlive) return;
-    if (next.store !== undefined && this.#store !== undefined && next.store !== this.#store) return this.#events.onEnded(removed());
+    if (this.#store !== undefined && next.store !== this.#store) return this.#events.onEnded(removed());
     const last = this.#leader;
-    if (next.term !== undefined && next.term < (last?.term ?? 0)) return; // It was overtaken by that of its successor.
+    if (next.term < (last?.term ?? 0)) return; // It was overtaken by that of its successor.
     [this.#wasHeard, this.#isSilent] = [true, false];
     if (next.leader !== last?.leader) {
       this.#leader = next;
@@ -168,14 +164,14 @@ export class Link {
       this.#outbox?.close();
       this.#outbox = next.tab === this.#id ? null : channelOf(this.#options.name, `leader:${next.leader}`);
       this.#candidate?.post({ wishes: { exists: true } });
-      this.#events.onLeader(next.store !== undefined && last?.store !== undefined);
+      this.#events.onLeader(last !== null);
       this.#offerToLead();
     }
     this.#events.onReady();
   }
   /** @param {any} message */
   #onAnswer(message) {
-    if (message.session !== undefined && message.session !== this.session) return;
+    if (message.session !== this.session) return;
     this.#wasHeard = true;
     this.#events.onAnswer(message);
   }

@@ -7,8 +7,6 @@ import { checkPlace, errorOf, lost, released } from "./topic.js";
 
 /** A packet ends when its values have so many bytes. */
 const PACKET_BYTES = 1 << 20;
-/** What a leader of the released version does not know. */
-const NEW_METHODS = new Set(["swap", "compact"]);
 
 /**
  * @typedef {import("./engine.js").Bounds} Bounds
@@ -197,10 +195,6 @@ export class Remote {
       if (!this.#link.isReady) return;
       let [packet, bytes] = [/** @type {Asked[]} */ ([]), 0];
       for (const asked of this.#unsent.splice(0)) {
-        if (this.#link.isLeaderOld && NEW_METHODS.has(asked.request[1])) {
-          this.#fail(asked, new KvorumError("NOT_DONE", "the tab that leads has an older version of kvorum: load it anew"));
-          continue;
-        }
         packet.push(asked);
         bytes += asked.bytes;
         if (bytes >= PACKET_BYTES) {
@@ -239,8 +233,6 @@ export class Remote {
   }
   /** @param {boolean} hasReceipts */
   #onLeader(hasReceipts) {
-    // Its successor would count its batches as this tab's, if they follow those in the receipts.
-    if (this.#link.isLeaderOld) this.#nextSerial += 2 ** 32;
     const broken = [...this.#watchers.values()].filter(({ asked }) => asked.isSent);
     for (const asked of this.#asked.values()) {
       if (asked.isBound || (asked.isSent && asked.request[1] === "watch")) this.#fail(asked, lost());

@@ -14,7 +14,7 @@ export const aliveLock = (name, id) => `${topic(name)}:worker:${id}`;
 export const openLock = (name, id) => `${topic(name)}:open:${id}`;
 
 /**
- * What all tabs hear. Tabs of the released version (8a31f71) may be among them, which know only `ask` and `leader`.
+ * What all tabs hear.
  *
  * | message | meaning |
  * | --- | --- |
