@@ -368,12 +368,8 @@ test("message kinds are named as in core", async () => {
     const source = await readFile(new URL(`../../../core/src/message/${file}.rs`, import.meta.url), "utf8");
     for (const [, name, number] of source.matchAll(/(?:Message|Word)::(\w+)(?: \{[^}]*\}|\([^)]*\))?(?: \| \w+::\w+ \{ \.\. \}| \| Message::Inheritance\(\.\.\))? => (\d+),/g)) if (number !== "0") named[first + Number(number)] = name;
   }
-  // Released names stay: those of messages that no node sends any more, and those that the votes of journals have taken over.
-  ["Digest", "Roots", "Branches", "Leaves", "Keys", "Want"].forEach((name, at) => (named[263 + at] ??= `Tree${name}`));
+  // Several messages of journals share each of these numbers, so the package names the group.
   ["Vote", "Voted", "Look", "Seen", "Change", "Changed"].forEach((name, at) => (named[297 + at] &&= name));
-  // The package also keeps the released names of the messages that core has renamed.
-  const released = { Commit: "Decided", Heartbeat: "Still", HeartbeatAck: "StillHere", Chunk: "Piece", ChunkAck: "PieceReceived" };
-  for (const [number, name] of Object.entries(named)) named[number] = released[name] ?? name;
   assert.deepEqual({ ...MESSAGE_KINDS }, named);
 });
 
