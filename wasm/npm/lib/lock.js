@@ -89,7 +89,7 @@ function surroundings(folder) {
 
 /** Listens in the folder. The socket gets its name when it listens already: a name that refuses is dead for good. */
 async function listen(net, fs, path, folder, sockets) {
-  const random = Array.from(crypto.getRandomValues(new Uint8Array(8)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  const random = crypto.getRandomValues(new Uint8Array(8)).toHex();
   const name = `lock-${process.pid}-${random}`;
   const server = await listenAt(net, path.join(sockets, `new-${name}`));
   try {

@@ -66,7 +66,7 @@ describe("no words lie on others", { timeout: HANG_MS }, () => {
     await name.waitFor();
     const before = await name.evaluate((text) => text.getComputedTextLength());
     await page.evaluate(async (bytes) => {
-      const font = new FontFace("Inter", Uint8Array.from(atob(bytes), (sign) => sign.charCodeAt(0)), { weight: "100 900" });
+      const font = new FontFace("Inter", Uint8Array.fromBase64(bytes), { weight: "100 900" });
       document.fonts.add(await font.load());
     }, await readFile(WIDE_FONT, "base64"));
     await shows(page, (before) => document.querySelector("[data-key-name]")?.getComputedTextLength() > before * 1.1, before);

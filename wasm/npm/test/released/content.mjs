@@ -12,14 +12,14 @@ const CENTURY_MS = 100 * 365 * 86_400_000;
 /** Small memtables, so that little data makes tables. */
 export const SMALL = { memtableBytes: 16_384 };
 
-const hexOf = (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+const hexOf = (bytes) => Uint8Array.from(bytes).toHex();
 const viewOf = (store, { sublevels = [] }) => sublevels.reduce((view, name) => view.sublevel(name), store);
 const keyOf = (row) => bytesOf(row.key, row.key_hex);
 const valueOf = (row) => bytesOf(row.value?.repeat(row.times ?? 1), row.value_hex);
 const nameOf = (row) => JSON.stringify([...(row.sublevels ?? []), row.key ?? { hex: row.key_hex }]);
 
 function bytesOf(text, hex) {
-  return text === undefined ? Uint8Array.from(hex.match(/../g), (digits) => parseInt(digits, 16)) : new TextEncoder().encode(text);
+  return text === undefined ? Uint8Array.fromHex(hex) : new TextEncoder().encode(text);
 }
 
 async function all(iterator) {
