@@ -2,6 +2,7 @@
 //! as the writes, or in the background when its time has come. A store in which nothing expires has one pass after it is
 //! opened and none later.
 
+use crate::trouble::warn;
 use crate::disk::Disk;
 use crate::record::{Record, WriteBatch, now_ms};
 use crate::space::ENTRY_BYTES;
@@ -83,8 +84,10 @@ impl Sweep {
         let to = Bytes::from(crate::cursor::behind_all());
         let range =
             ScanRange { from, to, limit: STEP_COUNT_MAX, bytes_max: 2 * STEP_BYTES as u32, reverse: false };
-        // Whatever cannot be read is told to whoever asks for it.
-        let Ok(page) = db.scan(range).run(disk, cache) else { return swept };
+        let page = db.scan(range).run(disk, cache);
+        let Ok(page) = page.inspect_err(|error| warn("the search for expired values has stopped", error)) else {
+            return swept;
+        };
         let now_ms = now_ms();
         for (key, stored) in &page.entries {
             let bytes = (key.len() + stored.len()) as u64 + ENTRY_BYTES;

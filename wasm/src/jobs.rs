@@ -3,6 +3,7 @@
 //! A flush or a compaction goes on without the outcome of its syncs, and is handed back only when all have succeeded. The
 //! other jobs are short, and what they do after a sync relies on it, so they are replayed (`replay.rs`).
 
+use crate::trouble::warn;
 use crate::disk::Disk;
 use crate::files::sync_outcome;
 use crate::replay::Replay;
@@ -86,7 +87,8 @@ impl Jobs {
         self.is_syncing = false;
         if let Some(Current::Replayed(_, replay)) = &mut self.current {
             replay.on_synced(outcome);
-        } else if sync_outcome(outcome, None).is_err() {
+        } else if let Err(error) = sync_outcome(outcome, None) {
+            warn("a new table was not synced, so the store takes no more writes", &error);
             (self.current, self.has_failed) = (None, true);
         }
     }

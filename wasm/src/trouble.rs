@@ -3,6 +3,12 @@
 use crate::Fault;
 use kvorum_core::lsm::Error;
 use kvorum_core::storage::{StorageError, StorageErrorKind};
+use std::fmt::Display;
+
+/// Tells the host's console of a failure in the background, for which no call waits.
+pub(crate) fn warn(what: &str, cause: &dyn Display) {
+    web_sys::console::warn_1(&format!("kvorum: {what}: {cause}").into());
+}
 
 /// Why a store does not open. Nothing was changed.
 pub(crate) fn not_opened(error: Error) -> Fault {

@@ -241,6 +241,23 @@ test("damage and a newer format are refused, and nothing is changed", async () =
   await again.close();
 });
 
+test("damage that the search for expired values meets is told on the console", async (context) => {
+  const store = await open("rotten");
+  for (let index = 1_000; index < 2_000; index += 1) await store.put(`k${index}`, `value ${index}`);
+  await store.flush();
+  await store.compact();
+  await store.close();
+  const table = fs.readdirSync(join(root, "rotten")).find((name) => name.endsWith(".sst"));
+  const bytes = fs.readFileSync(join(root, "rotten", table));
+  bytes[100] ^= 0xff;
+  fs.writeFileSync(join(root, "rotten", table), bytes);
+  const warn = context.mock.method(console, "warn", () => {});
+  const again = await open("rotten");
+  await again.compact().catch(() => {}); // It fails only if it has to rewrite that table.
+  assert.match(warn.mock.calls[0]?.arguments[0] ?? "", /^kvorum: the search for expired values has stopped: .*damaged/);
+  await again.close();
+});
+
 test("an iterator sees the store as it was, whatever tables are replaced, and their files go with it", async () => {
   const store = await open("iterated", { memtableBytes: 4_096, durability: "memory" });
   const tables = () => fs.readdirSync(join(root, "iterated")).filter((name) => name.endsWith(".sst")).length;
