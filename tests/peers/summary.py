@@ -44,20 +44,22 @@ def summary(page: str) -> str:
     for title in re.findall(r"^###? (.*)\n\n\| load \|", page, re.MULTILINE):
         for row in table_after(f"## {title}\n", page):
             ratio, peer = min((number(row[f"{peer} / Kvorum"]), peer) for peer in PEERS if row[peer])
-            ranked.append((ratio, f"{title[0].lower()}{title[1:]}: {row['load']} | {peer} | {ratio:.2f}"))
+            ranked.append((ratio, f"{title[0].lower()}{title[1:]}: {row['load']} | {peer} | {1 / ratio:.2g} times"))
     ratios = [ratio for ratio, _ in ranked]
+    median = 1 / statistics.median(ratios)
     lost_count = sum(ratio < 1 for ratio in ratios)
     # The two halves of the page may come from different runs.
     runs = re.findall(SOURCE, page[find(SOURCE, page).start() :], re.MULTILINE)
     date, machine = (" and ".join(sorted(set(values))) for values in zip(*runs))
     return f"""
 Kvorum needs more CPU time than the stronger of {" and ".join(PEERS)} in {lost_count} of {len(ratios)} loads.
+In the median load it needs {median:.2g} times the CPU time of that peer.
 The [benchmarks](docs/reference/benchmarks.md) ran on {date}, on {machine}; `make bench` repeats them.
 
-| | load | the stronger peer | its CPU time / Kvorum's |
+| | load | the stronger peer | Kvorum's CPU time, beside the peer's |
 | --- | --- | --- | --: |
 | the best | {max(ranked)[1]} |
-| **the median** | all | | **{statistics.median(ratios):.2f}** |
+| **the median** | all | | **{median:.2g} times** |
 | the worst | {min(ranked)[1]} |
 
 """

@@ -126,7 +126,7 @@ pub struct Usage {
     pub clients: Option<usize>,
 }
 
-/// One part of the ring.
+/// A range of slots, with its owners.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Partition {
     #[serde(default)]

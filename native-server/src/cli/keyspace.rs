@@ -31,7 +31,7 @@ pub enum KeyspaceCommand {
         #[arg(long, value_parser = ["available", "strong"], default_value = "available")]
         mode: String,
         /// With --mode strong: all keys share one journal, so any transaction or script is atomic, as in one Redis. Its data must fit
-        /// one node, and one thread runs it. `kvorum keyspace shard` spreads it over the ring later
+        /// one node, and one thread runs it. `kvorum keyspace shard` spreads it over all nodes later
         #[arg(long)]
         single: bool,
         /// How concurrent writes are resolved: the latest wins, or all are kept. Cannot be changed later
@@ -52,7 +52,7 @@ pub enum KeyspaceCommand {
         #[command(flatten)]
         admin: AdminOptions,
     },
-    /// Spread a single database over the ring while it serves
+    /// Spread a single database over all nodes while it serves
     Shard(ShardOptions),
 }
 

@@ -129,7 +129,7 @@ enum Command {
     Recover(RecoverOptions),
     /// Read all data of a stopped node, and report any damage
     Check(CheckOptions),
-    /// Change the number of shards of a stopped node
+    /// Change the number of storage engines (shards) inside a stopped node
     Reshard(ReshardOptions),
     /// Have the node at --admin, and no other, free the space of deleted and overwritten data now, and wait for that
     Compact(AdminOptions),

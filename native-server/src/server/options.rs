@@ -112,7 +112,7 @@ pub struct ServerOptions {
     #[arg(long, default_value = "available")]
     pub mode: ModeFlag,
     /// With --mode strong: all keys of database 0 share one journal, so any transaction or script is atomic. Its data must fit one node
-    /// (set at --bootstrap; `kvorum keyspace shard 0` spreads it over the ring later)
+    /// (set at --bootstrap; `kvorum keyspace shard 0` spreads it over all nodes later)
     #[arg(long)]
     pub single: bool,
     /// When a replica acknowledges a write to database 0, or with --mode redis to any database (set at --bootstrap; change it with `kvorum keyspace alter`)

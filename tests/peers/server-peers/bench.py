@@ -2,7 +2,7 @@
 """Measures the server beside its peers. README.md has the method and the environment variables.
 
   bench.py page             measures `--mode redis`, and writes its part of docs/reference/benchmarks.md, the chart and the README
-  bench.py ring --write     measures the sharded ring, and writes its part of that page and the README
+  bench.py ring --write     measures the sharded cluster, and writes its part of that page and the README
   bench.py ring [ROW ...]   only prints these rows of the ring, by default all; `ring --help` has their names and more flags
   bench.py run [GROUP ...]  measures these special loads, by default all but kvrocks-fill, and keeps their figures
   bench.py write            puts the last figures into RESULTS.md; groups that were not measured here keep their rows
@@ -112,7 +112,7 @@ def measure_ring(arguments: list[str]) -> None:
     parser = argparse.ArgumentParser(prog="bench.py ring", epilog=f"The rows are: {' '.join(ring.ROW_NAMES)}")
     parser.add_argument("rows", nargs="*", metavar="ROW", default=["*"], help="a name, or a pattern such as 'strong-*'")
     parser.add_argument("--no-kvrocks", action="store_true", help="compare with Valkey alone")
-    parser.add_argument("--partitions", type=int, help="of the strong ring, instead of the server's default")
+    parser.add_argument("--partitions", type=int, help="of the strong cluster, instead of the server's default")
     parser.add_argument("--nodes", type=int, nargs="+", default=ring.SIZES, help="the sizes of the rows nodes-*")
     parser.add_argument("--rounds", type=int, default=ROUND_COUNT, help="how many rounds a median is taken of")
     parser.add_argument("--write", action="store_true", help="measure all rows, and put them into the page")

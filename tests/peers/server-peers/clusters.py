@@ -1,4 +1,4 @@
-"""Sides whose keys are sharded by slot: a ring of Kvorum, a Valkey Cluster and a cluster of Kvrocks."""
+"""Sides whose keys are sharded by slot: a cluster of Kvorum, a Valkey Cluster and a cluster of Kvrocks."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ class Ring(Cluster):
 
 @contextlib.contextmanager
 def kvorum_ring(places: range, flags: Sequence[str], mode: str, partition_count: int | None = None) -> Iterator[Ring]:
-    """Only a strong ring has a port for cluster clients. An available one is asked at its ordinary port."""
+    """Only a strong cluster has a port for cluster clients. An available one is asked at its ordinary port."""
     nodes = [Kvorum(f"{mode}-{place}", place, None, flags) for place in places]
     nodes[0].flags += ["--bootstrap", "--mode", mode, *(["--partitions", str(partition_count)] if partition_count else [])]
     for node in nodes[1:]:

@@ -11,7 +11,7 @@ from costs import KVORUM, KVROCKS, VALKEY, Cost, Table
 
 PEERS = (VALKEY, KVROCKS)
 # The written part of the page has two halves, each of which can be rewritten alone. The second begins here.
-RING_HEADING = "## The sharded ring\n"
+RING_HEADING = "## The sharded cluster\n"
 COLORS = {VALKEY: "#4c6ef5", KVROCKS: "#e8590c"}
 # The chart has a logarithmic axis from 1/8 to 8. A bar beyond that is cut, and its label tells the ratio.
 DOUBLINGS, DOUBLING_WIDTH, AXIS_X, TOP, ROW_HEIGHT = 3, 70, 510, 64, 24
@@ -24,13 +24,13 @@ keeps three copies of a key. All nine Valkeys sync each write, Kvrocks does not 
   They pick at random among {ring.KEY_COUNT:,} keys, which are spread over the slots and exist before the first round.
   Values are 3 random bytes. `MGET` picks among {ring.KEY_COUNT // 10:,} hash tags.
   BullMQ has one hash tag, and asks its master.
-- **The strong ring** is `--mode strong`, at its port for cluster clients. **The available ring** is the default mode, at its
+- **The strong cluster** is `--mode strong`, at its port for cluster clients. **The available cluster** is the default mode, at its
   ordinary port. Their nodes have `{" ".join(ring.FLAGS)}`.
 - **A round** of a command lasts {ring.ROUND_SECS:g} seconds on three nodes, and longer in proportion on more.
   A warm-up comes before the first. An error reply or a missing key fails the run."""
 MORE_NODES = f"""\
-CPU time of all servers for one request, with {ring.CONNECTIONS_EACH} connections to each node. At each size the two rings take
-turns with as many Valkeys. Those form a cluster without replicas, so they sync one copy of a write where a ring syncs three.
+CPU time of all servers for one request, with {ring.CONNECTIONS_EACH} connections to each node. At each size the two clusters of Kvorum take
+turns with as many Valkeys. Those form a cluster without replicas, so they sync one copy of a write where Kvorum syncs three.
 They are there for the last column: they show what more processes on the same cores change by themselves."""
 
 

@@ -1,4 +1,4 @@
-"""The sharded ring under cluster clients: three nodes beside Valkey Cluster and a cluster of Kvrocks, and then more nodes."""
+"""The sharded cluster under cluster clients: three nodes beside Valkey Cluster and a cluster of Kvrocks, and then more nodes."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ FLAGS = ("--memory", "256M", "--request-time", "10000")
 KEY_COUNT, CONNECTIONS_EACH, SIZES = 50_000, 16, (3, 6, 12)
 # Rounds go by the clock, so that a slow side or a slow command does not lengthen the run.
 ROUND_SECS, WARM_UP_SECS, FILL_SECS_MAX = 0.5, 0.1, 300
-STRONG, AVAILABLE, VALKEYS = "strong ring", "available ring", "Valkeys"
+STRONG, AVAILABLE, VALKEYS = "strong cluster", "available cluster", "Valkeys"
 
 
 @dataclass(frozen=True)
@@ -84,7 +84,7 @@ class Plan:
 
     rows: Sequence[str]
     has_kvrocks: bool
-    # Of the strong ring. Without a number it has the server's default.
+    # Of the strong cluster. Without a number it has the server's default.
     partition_count: int | None
     sizes: Sequence[int]
     round_count: int
@@ -126,7 +126,7 @@ def loads_of(commands: Sequence[Command]) -> list[Load]:
 
 
 def measure_three_nodes(plan: Plan, results: Results) -> None:
-    """The peers stay for all rows, and the rings come one after another."""
+    """The peers stay for all rows, and Kvorum's clusters come one after another."""
     strong, many, available = map(plan.among, (STRONG_ROWS, MANY_PARTITIONS_ROWS, AVAILABLE_ROWS))
     queue = QUEUE if QUEUE_ROW in plan.rows else []
     if not (strong or queue or many or available):

@@ -76,7 +76,7 @@ pub(super) fn keyspace_of(view: &View, number: &str) -> Result<KeyspaceId, Respo
         Some(id) if view.topology.is_single(id) || view.topology.was_single(id) => Ok(id),
         Some(_) => {
             let why =
-                format!("keyspace {number} is not single: its keys have always been spread over the ring");
+                format!("keyspace {number} is not single: its keys have always been spread over all nodes");
             Err(problem(StatusCode::CONFLICT, "ERR", why))
         }
         None => {
