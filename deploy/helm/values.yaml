@@ -16,8 +16,6 @@ replicas: 3
 # Pods wait until they can spread over so many machines. `auto` is one for each pod in a new release and in an upgrade that
 # raises `replicas`. Other upgrades ask for no more than before. Give 1 to try the chart on one machine.
 minMachines: auto
-# Has no effect: pod 0 begins the cluster when all other pods have answered that they are empty.
-bootstrap: false
 # Lets an upgrade begin although only some members are ready.
 skipUpgradeCheck: false
 # --mode, which counts only when the cluster begins. `redis` makes one replicated Redis: docs/start/one-redis.md.

@@ -196,7 +196,7 @@ def install_alone() -> bytes:
     assert min_machines("kvorum") == 4
     helm("upgrade kvorum CHART --no-hooks --set skipUpgradeCheck=true")
     assert not helm("get hooks kvorum")
-    helm("upgrade kvorum CHART --no-hooks --set bootstrap=true")
+    helm("upgrade kvorum CHART --no-hooks --set skipUpgradeCheck=false")
     nodes[0].stop()
     status, said = run_hook("kvorum")
     assert status == 1 and b"only 2 of 3" in said, said

@@ -138,8 +138,7 @@ fn rules(words: Args<'_>) -> Result<Vec<Rule>, CommandError> {
     }
     let is_known = |name: &str| match name.strip_prefix('@') {
         Some(category) => category == "all" || is_category(category),
-        // Released versions have taken rules about these three, which Redis 7.4 does not know.
-        None => description_of(name.as_bytes()).is_some() || matches!(name, "hgetex" | "hsetex" | "hgetdel"),
+        None => description_of(name.as_bytes()).is_some(),
     };
     let parse = |(number, word)| match Rule::parse(word) {
         Ok(Rule::Commands(_, name)) if !is_known(&name) => Err(err(format!(

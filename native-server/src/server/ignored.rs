@@ -32,7 +32,6 @@ pub fn on_this_node(options: &ServerOptions, addresses: Addresses, disk_bytes: O
     let tls = &options.tls;
     let has_peer_ca = tls.peer_ca.is_some() || tls.certs.is_some();
     let cases = [
-        ("peer-protocol", true, "the members agree on their protocol by themselves; leave it out"),
         (
             "sentinel-name",
             options.listen_sentinel.is_none(),

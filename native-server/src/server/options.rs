@@ -10,7 +10,6 @@ use crate::shared::access::Access;
 use clap::{Args, ValueEnum};
 use kvorum_core::base::ShardIndex;
 use kvorum_core::control::{Birth, KEYSPACE_COUNT_MAX, Start};
-use kvorum_core::message::Protocols;
 use kvorum_core::ring::{
     Durability, Mode, PARTITION_COUNT_MAX, PARTITION_COUNT_MIN, Placement, TOKEN_COUNT_DEFAULT,
     TOKEN_COUNT_MAX,
@@ -159,9 +158,6 @@ pub struct ServerOptions {
     /// Format of the log
     #[arg(long, default_value = "text", value_name = "FORMAT")]
     pub log_format: crate::host::log::Format,
-    /// Has no effect: released versions took it
-    #[arg(long, hide = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=i64::from(Protocols::ALL.newest)))]
-    pub peer_protocol: Option<u16>,
     /// Certificates.
     #[command(flatten)]
     pub tls: TlsOptions,

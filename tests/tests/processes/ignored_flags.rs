@@ -133,8 +133,8 @@ fn a_setting_that_others_leave_without_effect_is_named() {
     );
     expect(
         node,
-        "--peer-protocol 5 --disk-max 100M --slowlog-max-len 0 --slowlog-log-slower-than 5",
-        &[("--peer-protocol 5", "by themselves"), ("--slowlog-log-slower-than 5", "the slow log is off")],
+        "--disk-max 100M --slowlog-max-len 0 --slowlog-log-slower-than 5",
+        &[("--slowlog-log-slower-than 5", "the slow log is off")],
     );
 
     let [ca, certificate, key] = ["ca.crt", "node.crt", "node.key"].map(|file| format!("{certs}/{file}"));

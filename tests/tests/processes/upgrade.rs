@@ -16,7 +16,7 @@ use std::time::Duration;
 
 #[test]
 fn the_hello_of_each_released_commit_is_refused_in_words() {
-    let cluster = Cluster::start(1, &["--partitions", "64", "--peer-protocol", "5"]);
+    let cluster = Cluster::start(1, &["--partitions", "64"]);
     for (name, newest, spoken) in [
         ("4253a3f", None, "1"),
         ("8a31f71", Some(3), "1 to 3"),

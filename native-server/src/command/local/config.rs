@@ -181,7 +181,7 @@ fn set(args: Args<'_>, session: &Session, node: &dyn NodeFacts) -> Result<(), Co
                 // `notifications` takes it to the vote.
                 "notify-keyspace-events" if EventClasses::parse(args.get(at + 1)).is_some() => {}
                 "notify-keyspace-events" => return Err(failed("Invalid event class character. Use 'Ag$lshzxeKEtdn'.")),
-                // Programs send these at their start, and released versions took them in a cache too.
+                // Programs send these at their start, also to a cache.
                 "maxmemory" if text == "0" => {}
                 "maxmemory-policy" if text == "noeviction" => {}
                 "maxmemory" | "maxmemory-policy" => {
