@@ -96,7 +96,7 @@ export interface CanStop {
 }
 
 export interface HotKeys {
-  keys: { key: Word; is_prefix: boolean; per_second: number; partition: number | null }[];
+  keys: { key: Word; is_prefix: boolean; per_second: number; partition: number }[];
   silent: string[];
 }
 
@@ -187,7 +187,7 @@ const canStop = object<CanStop>({
   broken_links: list(names),
   stops: list(object<Item<CanStop["stops"]>>({ names, can_stop: flag, refused_partitions: list(amount), has_majority: flag })),
 });
-const hotKeys = object<HotKeys>({ keys: list(object<Item<HotKeys["keys"]>>({ key: word, is_prefix: flag, per_second: amount, partition: count })), silent: names });
+const hotKeys = object<HotKeys>({ keys: list(object<Item<HotKeys["keys"]>>({ key: word, is_prefix: flag, per_second: amount, partition: amount })), silent: names });
 const largestKeys = object<LargestKeys>({
   keys: list(object<Item<LargestKeys["keys"]>>({ key: word, type: text, length: amount, bytes: amount })),
   cursor: count,

@@ -310,7 +310,7 @@ export class LiveEngine {
         return;
       }
       const read = pictures(answer.value, "picture");
-      const isOfDatabase = database === this.#selected.database && (database === 0 || read.keyMode !== undefined);
+      const isOfDatabase = database === this.#selected.database && read.keyMode !== null;
       this.#listener({ kind: "pictures", address: member.address, pictures: read, key: isOfDatabase ? key : null, atMs });
       if (read.cluster !== null && member.isAttached) this.#meet(read.cluster);
     } catch {

@@ -153,15 +153,15 @@ export interface Pictures {
   cluster: ClusterPicture | null;
   node: NodePicture | null;
   key: KeyPicture | null;
-  /** The mode of the key's database. Older members do not tell it, and know only database 0. */
-  keyMode?: string;
+  /** The mode of the key's database. `null` if there is no such database. */
+  keyMode: string | null;
 }
 
 export const pictures = object<Pictures>({
   cluster: orNull(clusterPicture),
   node: orNull(nodePicture),
   key: orNull(keyPicture),
-  keyMode: maybe(text),
+  keyMode: orNull(text),
 });
 
 /** The first message of an event stream. */
@@ -191,8 +191,9 @@ export interface Problem {
 
 /** What the page uses of `GET /status`. */
 export interface Status {
-  /** The critical ones first. Older servers have no such list. */
-  problems?: Problem[];
+  /** The critical ones first. */
+  problems: Problem[];
+  /** This and the next three are missing until the node is a member. */
   standalone?: boolean;
   single_databases?: number[];
   databases?: { id: number; mode: string }[];
@@ -205,6 +206,6 @@ export const status = object<Status>({
   single_databases: maybe(list(amount)),
   databases: maybe(list(object<{ id: number; mode: string }>({ id: amount, mode: text }))),
   sizes: maybe(sizes),
-  problems: maybe(list(object<Problem>({ code: text, severity: text, message: text, next_step: text }))),
+  problems: list(object<Problem>({ code: text, severity: text, message: text, next_step: text })),
   nodes: list(object<Status["nodes"][number]>({ name: text, answers: flag, leaving: flag, refusing: orNull(text) })),
 });

@@ -16,7 +16,7 @@ interface Seen {
 /** `status` is `null` while no node has answered `/status` lately. */
 export function healthOf(picture: Seen | null, status: Status | null): Health {
   if (status === null) return "unknown";
-  const { problems = [], nodes } = status;
+  const { problems, nodes } = status;
   if (problems.some(({ code }) => NOT_SERVING.includes(code))) return "notServing";
   if (picture === null || nodes.length === 0) return "unknown";
   const refusing = nodes.filter((node) => node.refusing !== null).length;

@@ -341,7 +341,7 @@ export class LiveModel {
     const { cluster, node, key, keyMode } = post.pictures;
     if (cluster !== null) this.#onMemberPicture(member, cluster, post.atMs);
     member.nodePicture = node;
-    member.keyPicture = key !== null && (keyMode ?? member.picture?.keyspace.mode) === "strong" ? withoutStandIns(key) : key;
+    member.keyPicture = key !== null && keyMode === "strong" ? withoutStandIns(key) : key;
     member.askedKey = post.key;
     this.#compose();
   }

@@ -17,7 +17,7 @@ describe("the health of three members that are all up", () => {
     ["degraded", { problems: [problem("a-later-code", "warning")], nodes: nodes() }],
     ["degraded", { problems: [], nodes: nodes({ answers: false }) }],
     ["critical", { problems: [problem("clock", "critical")], nodes: nodes() }],
-    ["critical", { nodes: nodes(FULL) }],
+    ["critical", { problems: [], nodes: nodes(FULL) }],
     ["noWrites", { problems: [problem("disk-full", "critical")], nodes: nodes(FULL, FULL) }],
     ["notServing", { problems: [problem("no-quorum", "critical")], nodes: nodes() }],
   ])("is %s by their status (%#)", (health, status) => {
@@ -26,7 +26,7 @@ describe("the health of three members that are all up", () => {
 
   it("is noWrites with one full disk once another member is down", () => {
     const picture = { ...cluster(3), nodes: [{ state: "up" }, { state: "up" }, { state: "down" }] };
-    expect(healthOf(picture, { nodes: nodes(FULL) })).toBe("noWrites");
+    expect(healthOf(picture, { problems: [], nodes: nodes(FULL) })).toBe("noWrites");
   });
 });
 

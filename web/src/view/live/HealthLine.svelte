@@ -10,7 +10,7 @@
   const look = $derived(healthLook(scene));
   const hints = $derived((scene.picture?.nodes ?? []).reduce((sum, node) => sum + node.hints, 0));
   const moving = $derived(scene.picture?.moving.length ?? 0);
-  const worst = $derived(scene.live?.report?.problems?.[0]);
+  const worst = $derived(scene.live?.report?.problems[0]);
 </script>
 
 {#if scene.live?.status === "lost"}

@@ -48,11 +48,11 @@
               </td>
               {#if isWhole}
                 <td class="r">
-                  {#if partition === null}–{:else}<a
+                  <a
                       href={loadHashOf({ ...address, partition })}
                     >
                       {partition}
-                    </a>{/if}
+                    </a>
                 </td>
               {/if}
               <td class="r">≈ {rounded(per_second)}</td>
