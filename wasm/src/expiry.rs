@@ -2,10 +2,10 @@
 //! as the writes, or in the background when its time has come. A store in which nothing expires has one pass after it is
 //! opened and none later.
 
-use crate::trouble::warn;
 use crate::disk::Disk;
 use crate::record::{Record, WriteBatch, now_ms};
 use crate::space::ENTRY_BYTES;
+use crate::trouble::warn;
 use bytes::Bytes;
 use kvorum_core::lsm::{Batch, BlockCache, Db, ScanRange};
 
@@ -85,7 +85,8 @@ impl Sweep {
         let range =
             ScanRange { from, to, limit: STEP_COUNT_MAX, bytes_max: 2 * STEP_BYTES as u32, reverse: false };
         let page = db.scan(range).run(disk, cache);
-        let Ok(page) = page.inspect_err(|error| warn("the search for expired values has stopped", error)) else {
+        let Ok(page) = page.inspect_err(|error| warn("the search for expired values has stopped", error))
+        else {
             return swept;
         };
         let now_ms = now_ms();

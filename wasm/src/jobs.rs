@@ -3,10 +3,10 @@
 //! A flush or a compaction goes on without the outcome of its syncs, and is handed back only when all have succeeded. The
 //! other jobs are short, and what they do after a sync relies on it, so they are replayed (`replay.rs`).
 
-use crate::trouble::warn;
 use crate::disk::Disk;
 use crate::files::sync_outcome;
 use crate::replay::Replay;
+use crate::trouble::warn;
 use kvorum_core::lsm::{BlockCache, Db, Job, JobDone, JobKind};
 use wasm_bindgen::prelude::wasm_bindgen;
 

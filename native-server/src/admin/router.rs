@@ -5,7 +5,7 @@ use super::cluster::{
     client_calls, clock, compaction, keyspaces, lead_zones, libraries, loss, named_clients, preflight,
     sharding, subscribers,
 };
-use super::http::{budget, guard, login, page};
+use super::http::{budget, guard, login, page, query};
 use super::keys::largest_keys;
 use super::keys::{backup, browse, console, elements, hot_keys, key_changes, kv, scan};
 use super::observe::heat::{self, Heat};
@@ -16,13 +16,14 @@ use super::observe::picture::{self, Pictures};
 use super::observe::{can_stop, copies, events, metrics, relay, slow_log, status};
 use super::state::Admin;
 use crate::api::entry::BULK_BYTES_MAX;
+use crate::api::parameters::STRICT_PATH;
 use crate::reactor::why_unready;
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::{delete, get, post, put};
 
-/// Builds the routes. One that needs more state than [`Admin`] gets it here.
+/// Builds the routes. One that needs more state than [`Admin`] gets it here. [`crate::api::parameters`] lists their parameters.
 pub fn router(admin: Admin, hub: Hub) -> Router {
     let pictures = Pictures::new(admin.clone(), hub);
     let history = (admin.clone(), History::start(admin.clone()));
@@ -41,7 +42,6 @@ pub fn router(admin: Admin, hub: Hub) -> Router {
     let commands = axum::middleware::from_fn_with_state(admin.clone(), guard::commands);
     Router::new()
         .route("/console", get(console::console).route_layer(commands))
-        .route("/metrics", get(metrics::metrics).with_state(last_backup.clone()))
         .route("/history", get(history::history).with_state(history))
         .route("/slowlog", get(slow_log::slow_log))
         .route("/can-stop", get(can_stop::can_stop))
@@ -62,19 +62,23 @@ pub fn router(admin: Admin, hub: Hub) -> Router {
         .route("/backup/survey", get(backup::survey))
         .route("/backup/page", get(backup::page))
         .route("/backup/journal", get(backup::journal))
-        .route("/backup/done", post(last_backup::done).with_state(last_backup))
+        .route("/backup/done", post(last_backup::done).with_state(last_backup.clone()))
         .route("/users", post(client_calls::add_users))
         .route("/functions", get(libraries::list).post(libraries::load))
         .route("/functions/{name}", delete(libraries::delete))
         .merge(of_keyspace.clone())
         .nest("/keyspace/{number}", of_keyspace)
         .merge(shared)
+        .route_layer(axum::middleware::from_fn(query::refuse_unknown))
+        // Scrapers add parameters of their own.
+        .route("/metrics", get(metrics::metrics).with_state(last_backup))
         .route_layer(axum::middleware::from_fn_with_state(admin.clone(), login::permit))
         .fallback(page::file)
         .layer(axum::middleware::from_fn_with_state(admin.clone(), login::identify))
         // Health checks need no password.
         .route("/livez", get(async || "ok\n"))
         .route("/readyz", get(ready))
+        .route(STRICT_PATH, get(async || "ok\n"))
         .layer(axum::extract::DefaultBodyLimit::max(kv::VALUE_BODY_BYTES_MAX))
         .layer(axum::middleware::from_fn_with_state(admin.clone(), guard::guard))
         .layer(axum::middleware::from_fn(guard::harden))

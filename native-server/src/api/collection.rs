@@ -39,7 +39,8 @@ impl Page {
     }
 }
 
-/// Some elements that are to be written. Other fields are ignored, so a line of an export is one.
+/// Some elements that are to be written. Other fields are ignored, so a line of an export is one. A request with a new field
+/// therefore needs [a new parameter](super::parameters).
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Part {
     /// How many elements the parts before it have. With 0 it replaces the key.

@@ -3,7 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::{Deserialize, Serialize};
 
-/// A function library.
+/// A function library. A request with a new field needs [a new parameter](super::parameters).
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ListedLibrary {
     /// Its name.

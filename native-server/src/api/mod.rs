@@ -5,6 +5,7 @@
 
 pub(crate) mod can_stop;
 pub(crate) mod libraries;
+pub(crate) mod parameters;
 pub mod percent;
 pub mod reports;
 pub(crate) mod sharding;

@@ -81,10 +81,8 @@ pub struct LossPlan {
     #[serde(flatten)]
     pub loss: Loss,
     /// The members that hold strong writes which accepting the loss drops.
-    #[serde(default)]
     pub dropped: Vec<DroppedAt>,
     /// The members whose journals could not be compared.
-    #[serde(default)]
     pub not_compared: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The answer to `GET /status`. Older builds, and nodes that are no members yet, leave out the fields that have a default.
+//! The answer to `GET /status`. A node that is no member yet leaves out the fields that have a default.
 
 use super::reports::{Reported, Sizes};
 use super::sharding::Sharding;
@@ -14,7 +14,6 @@ pub struct Status<K = Keyspace> {
     #[serde(default)]
     pub lineage: String,
     /// The node that was asked.
-    #[serde(default)]
     pub node: String,
     #[serde(default)]
     pub partition_count: u16,
@@ -55,7 +54,6 @@ pub struct Status<K = Keyspace> {
     pub standalone: bool,
     pub nodes: Vec<Node>,
     /// Those of all members that answer.
-    #[serde(default)]
     pub problems: Vec<Reported>,
     #[serde(default)]
     pub moving: usize,
@@ -75,7 +73,6 @@ pub struct Status<K = Keyspace> {
 
 /// A member.
 #[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
 pub struct Node {
     pub name: String,
     /// `up`, `suspect` or `down`.
@@ -129,7 +126,6 @@ pub struct Usage {
 /// A range of slots, with its owners.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Partition {
-    #[serde(default)]
     pub id: u16,
     pub owners: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -163,23 +159,16 @@ impl Partition {
 /// The settings of a keyspace, as text, because a newer node may know more values.
 #[derive(Debug, Deserialize)]
 pub struct Keyspace {
-    #[serde(default)]
     pub id: u8,
     pub n: u8,
     pub r: u8,
     pub w: u8,
     pub resolve: String,
     pub durability: String,
-    /// Older builds have only available keyspaces.
-    #[serde(default = "Keyspace::available")]
     pub mode: String,
 }
 
 impl Keyspace {
-    fn available() -> String {
-        "available".into()
-    }
-
     /// Whether its keys are decided by vote.
     pub fn is_strong(&self) -> bool {
         self.mode == "strong"

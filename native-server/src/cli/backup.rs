@@ -104,10 +104,7 @@ pub fn run(options: &BackupOptions) -> u8 {
 /// Tells the cluster, for its metric.
 fn report(client: &Client, manifest: &Manifest) {
     let reported = client.post(&format!("/backup/done?began_ms={}", manifest.began_ms), &[]);
-    // An older node has no such metric.
-    if let Err(why) = reported
-        .and_then(|answer| if matches!(answer.status, 404 | 405) { Ok(Vec::new()) } else { answer.done() })
-    {
+    if let Err(why) = reported.and_then(|answer| answer.done()) {
         complain(format!("warning: the cluster's metrics do not show this backup: {why}"));
     }
 }

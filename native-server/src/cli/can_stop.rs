@@ -2,7 +2,6 @@
 
 use super::client::Client;
 use super::exit::{NOT_DONE, complain, say};
-use super::follow::known;
 use super::options::AdminOptions;
 use crate::api::can_stop::{CanStop, Missing, Stop};
 use crate::api::percent::percent_encode;
@@ -44,8 +43,7 @@ pub fn run(options: &CanStopOptions) -> u8 {
 fn ask(CanStopOptions { names, admin }: &CanStopOptions) -> Result<CanStop, String> {
     let pairs: Vec<String> =
         names.iter().map(|name| format!("name={}", percent_encode(name.as_bytes()))).collect();
-    let answer = Client::new(admin).get(&format!("/can-stop?{}", pairs.join("&")))?;
-    known(answer)?.read()
+    Client::new(admin).get(&format!("/can-stop?{}", pairs.join("&")))?.read()
 }
 
 fn described(

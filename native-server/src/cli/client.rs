@@ -1,6 +1,8 @@
-//! Requests to a node's admin port.
+//! Requests to a node's admin port. One whose route or parameter the node lacks is refused here, with one message for all commands.
 
 use super::options::{AdminOptions, Authority, KeysOptions};
+use crate::api::entry::NO_SUCH_KEY;
+use crate::api::parameters::{STRICT_PATH, unreleased};
 use crate::api::percent::percent_encode;
 use crate::host::certificates::provider;
 use crate::shared::access::{DEFAULT, basic_header};
@@ -54,18 +56,30 @@ impl Answer {
     }
     /// The word for what was wrong, if the node gave one.
     pub fn code(&self) -> Option<String> {
+        self.field("code")
+    }
+    fn field(&self, name: &str) -> Option<String> {
         let value: serde_json::Value = serde_json::from_slice(&self.body).ok()?;
-        value.get("code")?.as_str().map(str::to_owned)
+        value.get(name)?.as_str().map(str::to_owned)
+    }
+    /// Whether the node has no such route. A route that finds nothing says what it has not found.
+    fn lacks_route(&self) -> bool {
+        self.status == 405
+            || self.status == 404 && self.code().is_none() && self.body != NO_SUCH_KEY.as_bytes()
+    }
+    /// The refusal for a node that lacks `what`. Its status is 400, so that no caller takes it for a missing key, or tries again.
+    fn lacking(what: &str) -> Answer {
+        let message =
+            format!("the node does not know {what}: if it runs an older version of kvorum, upgrade it first");
+        let body = serde_json::json!({ "code": "ERR", "message": message });
+        Answer { status: 400, cursor: None, body: body.to_string().into_bytes() }
     }
     /// What the node said was wrong.
     pub fn problem(&self) -> String {
         if self.status == 401 {
             return "the user or the password is wrong or missing: give --password-file and, if it is not `default`, --user".into();
         }
-        let value: Result<serde_json::Value, _> = serde_json::from_slice(&self.body);
-        let said = value.ok().and_then(|value| {
-            Some(format!("{} {}", value.get("code")?.as_str()?, value.get("message")?.as_str()?))
-        });
+        let said = self.code().zip(self.field("message")).map(|(code, message)| format!("{code} {message}"));
         said.unwrap_or_else(|| {
             format!("the node answered {} {}", self.status, String::from_utf8_lossy(&self.body).trim())
         })
@@ -80,7 +94,6 @@ impl Client {
     /// One that reads and writes keys.
     pub fn of_keys(options: &KeysOptions) -> Client {
         let keyspace = match options.keyspace {
-            // As builds of before know it.
             0 => String::new(),
             number => format!("/keyspace/{number}"),
         };
@@ -158,21 +171,44 @@ impl Client {
             None => request,
         }
     }
+    /// Has `send` make a request to the URL of `path`, unless the node would ignore one of its parameters.
+    fn ask(
+        &self,
+        method: &str,
+        path: &str,
+        send: impl FnOnce(String) -> Result<ureq::http::Response<ureq::Body>, ureq::Error>,
+    ) -> Result<Answer, String> {
+        let lacking = |name: &str| Answer::lacking(&format!("the parameter `{name}`"));
+        if let Some(name) = unreleased(method, path) {
+            match self.read(self.known(self.agent.get(format!("{}{STRICT_PATH}", self.base))).call())? {
+                strict if strict.lacks_route() => return Ok(lacking(name)),
+                strict if strict.status != 200 => return Ok(strict),
+                _ => {}
+            }
+        }
+        let answer = self.read(send(self.url(path)?))?;
+        if answer.lacks_route() {
+            let route = path.split_once('?').map_or(path, |(route, _)| route);
+            return Ok(Answer::lacking(&format!("the route {method} {route} (HTTP {})", answer.status)));
+        }
+        let unknown = if answer.status == 400 { answer.field("unknown_parameter") } else { None };
+        Ok(unknown.map_or(answer, |name| lacking(&name)))
+    }
     /// `GET` of a path.
     pub fn get(&self, path: &str) -> Result<Answer, String> {
-        self.read(self.known(self.agent.get(self.url(path)?)).call())
+        self.ask("GET", path, |url| self.known(self.agent.get(url)).call())
     }
     /// `DELETE` of a path.
     pub fn delete(&self, path: &str) -> Result<Answer, String> {
-        self.read(self.known(self.agent.delete(self.url(path)?)).call())
+        self.ask("DELETE", path, |url| self.known(self.agent.delete(url)).call())
     }
     /// `PUT` of bytes.
     pub fn put(&self, path: &str, body: &[u8]) -> Result<Answer, String> {
-        self.read(self.known(self.agent.put(self.url(path)?)).send(body))
+        self.ask("PUT", path, |url| self.known(self.agent.put(url)).send(body))
     }
     /// `POST` of bytes.
     pub fn post(&self, path: &str, body: &[u8]) -> Result<Answer, String> {
-        self.read(self.known(self.agent.post(self.url(path)?)).send(body))
+        self.ask("POST", path, |url| self.known(self.agent.post(url)).send(body))
     }
 }
 
@@ -206,6 +242,72 @@ pub fn path_of(key: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use clap::Parser;
+    use std::io::{BufRead, BufReader, Write};
+    use std::net::TcpListener;
+    use std::sync::mpsc::{Receiver, channel};
+
+    /// Starts a server that gives `answer` for each request's path. Returns its client, and the paths that it was asked for.
+    fn node(answer: fn(&str) -> (u16, &'static str)) -> (Client, Receiver<String>) {
+        #[derive(Parser)]
+        struct Flags {
+            #[command(flatten)]
+            admin: AdminOptions,
+        }
+        let (listener, (note, asked)) = (TcpListener::bind("127.0.0.1:0").unwrap(), channel());
+        let flags = Flags::parse_from(["kvorum", "--admin", &listener.local_addr().unwrap().to_string()]);
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+                let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+                let path = head[0].split(' ').nth(1).unwrap();
+                let (status, body) = answer(path);
+                note.send(path.to_owned()).unwrap();
+                let length = body.len();
+                write!(
+                    stream,
+                    "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}"
+                )
+                .unwrap();
+            }
+        });
+        (Client::new(&flags.admin), asked)
+    }
+
+    #[test]
+    fn a_node_that_would_ignore_a_new_parameter_does_not_get_the_request() {
+        let (client, asked) = node(|path| if path == STRICT_PATH { (404, "not found") } else { (200, "") });
+        let refusal = client.post("/compaction?level=1", b"").unwrap().done().unwrap_err();
+        assert!(refusal.contains("does not know the parameter `level`"), "{refusal}");
+        client.get("/scan?count=1").unwrap().done().unwrap();
+        assert_eq!(asked.try_iter().collect::<Vec<_>>(), [STRICT_PATH, "/scan?count=1"]);
+    }
+
+    #[test]
+    fn a_node_that_refuses_a_parameter_or_lacks_a_route_gets_the_same_advice() {
+        let (client, _asked) = node(|path| match path {
+            STRICT_PATH | "/scan?known=1" => (200, ""),
+            "/scan?new=1" => (400, r#"{"code":"ERR","message":"","unknown_parameter":"new"}"#),
+            "/kv/absent" => (404, NO_SUCH_KEY),
+            "/zone" => (404, r#"{"code":"ERR","message":"n9 is not a member"}"#),
+            "/post" => (405, "only GET is allowed"),
+            _ => (404, "not found"),
+        });
+        for (answer, what) in [
+            (client.get("/scan?new=1"), "the parameter `new`"),
+            (client.get("/later"), "the route GET /later"),
+            (client.post("/post", b""), "the route POST /post"),
+        ] {
+            let answer = answer.unwrap();
+            let problem = answer.problem();
+            assert!(
+                answer.status == 400 && problem.contains(what) && problem.contains("upgrade it"),
+                "{problem}"
+            );
+        }
+        let statuses = ["/scan?known=1", "/kv/absent", "/zone"].map(|path| client.get(path).unwrap().status);
+        assert_eq!(statuses, [200, 404, 404]);
+    }
 
     #[test]
     fn addresses_of_this_machine_are_known() {

@@ -8,11 +8,7 @@ use crate::host::clock::utc;
 /// Confirms the time that the operator was shown.
 pub(super) fn confirm(ask: &AskOptions) -> Result<String, String> {
     let client = Client::new(&ask.admin);
-    let answer = client.get("/clock")?;
-    if answer.status == 404 {
-        return Err("the node runs an older version of kvorum that does not support this command".into());
-    }
-    let ClockReport { node, is_open, time_ms, trusted_ms, expired_keys } = answer.read()?;
+    let ClockReport { node, is_open, time_ms, trusted_ms, expired_keys } = client.get("/clock")?.read()?;
     if !is_open {
         return Ok(format!("the clock of {node} needs no confirmation"));
     }

@@ -12,11 +12,7 @@ pub fn run(options: &AdminOptions) -> u8 {
 }
 
 fn compact(client: &Client) -> Result<String, String> {
-    let answer = client.post("/compaction", b"")?;
-    if matches!(answer.status, 404 | 405) {
-        return Err("the node runs an older version of kvorum that does not support this command".into());
-    }
-    let before: Compaction = answer.read()?;
+    let before: Compaction = client.post("/compaction", b"")?.read()?;
     loop {
         std::thread::sleep(LOOK_EVERY);
         let Compaction { node, run, running, table_bytes, failure } = client.get("/compaction")?.read()?;

@@ -21,17 +21,6 @@ const WITNESS_COUNT_MAX: usize = 3;
 /// It is longer than a member waits for a setting to spread.
 const WITNESS_MAX: Duration = Duration::from_secs(4);
 
-/// For a node that lacks the route of a change.
-pub(super) const OLDER: &str = "the node runs an older version of kvorum that does not support this command";
-
-/// Fails with [`OLDER`] if the node lacks the route.
-pub(super) fn known(answer: Answer) -> Result<Answer, String> {
-    if answer.status == 404 && answer.code().is_none() {
-        return Err(OLDER.into());
-    }
-    Ok(answer)
-}
-
 /// How a member has left.
 #[derive(Clone, Copy)]
 pub(super) enum End {
@@ -122,8 +111,7 @@ impl Witnesses {
         let answer = self.ask(|client| if is_decided { client.get(path) } else { client.post(path, &[]) });
         Ok(match answer {
             Err(why) => Err(why),
-            // Without a code it comes from an older build, which knows nothing of this.
-            Ok(answer) if answer.status == 404 && answer.code().is_some() => Ok(RequestState::Gone),
+            Ok(answer) if answer.status == 404 => Ok(RequestState::Gone),
             Ok(answer) if answer.code().as_deref() == Some("PLANCHANGED") => Ok(RequestState::Outdated),
             // Something is in the way that ends by itself.
             Ok(answer) if answer.status == 503 => Ok(RequestState::Open(answer.problem())),

@@ -3,7 +3,7 @@
 
 use super::client::{Answer, Client};
 use super::exit::{complain, say};
-use super::follow::{OLDER, Witnesses, known};
+use super::follow::Witnesses;
 use super::options::AdminOptions;
 use super::shard::{self, ShardOptions};
 use super::status::{columns, stage_of};
@@ -107,7 +107,6 @@ pub(super) fn described(limits: CacheLimits) -> String {
 struct Plan {
     relies_on_more: bool,
     keyspace: Keyspace,
-    #[serde(default)]
     limits: CacheLimits,
 }
 
@@ -141,9 +140,6 @@ fn list(admin: &AdminOptions) -> Result<String, String> {
     let status: Status = Client::new(admin).get("/status")?.read()?;
     if status.nodes.is_empty() {
         return Err("this node is not a member of a cluster yet".into());
-    }
-    if status.databases.is_empty() {
-        return Err(OLDER.into());
     }
     let limits = if status.caches.is_empty() { "" } else { "LIMITS" };
     let nodes = if status.single_databases.is_empty() { "" } else { "NODES" };
@@ -189,7 +185,7 @@ fn change(path: &str, settings: &Settings, admin: &AdminOptions) -> Result<Strin
         path += &format!("&evict={evict}");
     }
     let witnesses = Witnesses::of(admin, "")?;
-    let answer = known(witnesses.ask(|client| client.get(&path))?)?;
+    let answer = witnesses.ask(|client| client.get(&path))?;
     // What is in the way and passes is said, and waited for.
     if answer.status != 503 {
         let plan: Plan = answer.read()?;

@@ -10,11 +10,10 @@ use std::collections::BTreeMap;
 /// The code of libraries by their names.
 pub type Codes = BTreeMap<String, Bytes>;
 
-/// Returns the libraries of a cluster. A node of a release without functions has none.
+/// Returns the libraries of a cluster.
 pub fn list(admin: &AdminOptions) -> Result<Codes, String> {
     let client = Client::new(admin);
-    let answer = patiently(|| client.get("/functions"))?;
-    let listed: Vec<ListedLibrary> = if answer.status == 404 { Vec::new() } else { answer.read()? };
+    let listed: Vec<ListedLibrary> = patiently(|| client.get("/functions"))?.read()?;
     listed.into_iter().map(|library| library.code().map(|code| (library.name, code.into()))).collect()
 }
 
@@ -53,10 +52,7 @@ pub fn delete(admin: &AdminOptions, name: &str) -> Result<(), String> {
 }
 
 fn done(answer: Answer) -> Result<(), String> {
-    match answer.status {
-        404 | 405 => Err("the node runs a release without functions".into()),
-        _ => answer.done().map(drop),
-    }
+    answer.done().map(drop)
 }
 
 /// Such as `2 function libraries`.

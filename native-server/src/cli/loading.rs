@@ -21,16 +21,13 @@ const REASON_COUNT_MAX: usize = 30;
 /// Keys that are remembered, so that a collection of which several parts fail counts once.
 const REMEMBERED_COUNT_MAX: usize = 100_000;
 
-/// Why a command cannot use a node.
-pub const OLDER_NODE: &str = "the node runs an older version of kvorum: upgrade it first";
-
 /// What a keyspace says of itself before anything is written.
 pub struct Target {
     /// Why it takes no collections, if it takes none.
     pub no_collections: Option<String>,
-    /// Whether the user may delete keys. An older node does not say, and takes no deletions.
-    pub may_delete: Option<bool>,
-    /// Which cluster it is in, unless the node is older.
+    /// Whether the user may delete keys.
+    pub may_delete: bool,
+    /// Which cluster it is in.
     pub lineage: Option<String>,
     /// It has limits, by which it removes keys.
     pub is_cache: bool,
@@ -43,7 +40,8 @@ impl Target {
     pub fn ask(client: &Client) -> Result<Target, String> {
         let BulkReply { now_ms, no_collections, may_delete, lineage, is_cache, .. } =
             client.post("/bulk", &[])?.read()?;
-        let now_ms = now_ms.ok_or(OLDER_NODE)?;
+        let now_ms = now_ms.ok_or("the node's answer lacks the cluster's time")?;
+        let may_delete = may_delete == Some(true);
         Ok(Target { no_collections, may_delete, lineage, is_cache, time: (now_ms, Instant::now()) })
     }
     /// The cluster's time. It decides when keys expire, and this machine's clock may differ.

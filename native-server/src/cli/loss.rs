@@ -14,11 +14,7 @@ const SAY_WAITING_AFTER: Duration = Duration::from_secs(5);
 /// Accepts the loss, and waits until all partitions serve again.
 pub(super) fn accept(ask: &AskOptions) -> Result<String, String> {
     let client = Client::new(&ask.admin);
-    let answer = client.get("/loss")?;
-    if answer.status == 404 {
-        return Err("the node runs an older version of kvorum that does not support this command".into());
-    }
-    let plan: LossPlan = answer.read()?;
+    let plan: LossPlan = client.get("/loss")?.read()?;
     let mut loss = plan.loss.clone();
     if !loss.is_open && loss.merging == 0 {
         return Ok("there is no loss to accept".into());

@@ -5,7 +5,7 @@ use super::can_stop::{self, CanStopOptions};
 use super::client::{Answer, Client};
 use super::confirmation::{AskOptions, ask_operator};
 use super::exit::{complain, say};
-use super::follow::{End, Halt, LOOK_EVERY, Witnesses, known};
+use super::follow::{End, Halt, LOOK_EVERY, Witnesses};
 use super::options::AdminOptions;
 use super::status::columns;
 use crate::api::percent::percent_encode;
@@ -98,14 +98,10 @@ struct Plan {
     copies_needed: u32,
     partitions: u32,
     moved: u32,
-    /// Builds of before do not say it.
-    #[serde(default)]
     most_held: u32,
     at_risk: u32,
-    /// Builds before protocol 7 have neither this nor the following.
     #[serde(rename = "plan")]
-    token: Option<String>,
-    #[serde(default)]
+    token: String,
     disks: Vec<DiskForecast>,
     no_room: Option<String>,
 }
@@ -176,7 +172,7 @@ fn plan(witnesses: &Witnesses, path: &str, is_change: bool) -> Result<Plan, Stri
         }
         std::thread::sleep(LOOK_EVERY);
     };
-    known(answer)?.read()
+    answer.read()
 }
 
 impl Change<'_> {
@@ -212,10 +208,8 @@ impl Change<'_> {
                 ask_operator(ask, &what)?;
             }
             let mut request = format!("{path}&member={}", plan.member);
-            if let Some(token) = &plan.token {
-                request += if ignores_space { "&ignore_space=true" } else { "" };
-                request += &if ask.yes { String::new() } else { format!("&plan={token}") };
-            }
+            request += if ignores_space { "&ignore_space=true" } else { "" };
+            request += &if ask.yes { String::new() } else { format!("&plan={}", plan.token) };
             match follow(witnesses, &request) {
                 Err(halt @ Halt::PlanChanged) => complain(String::from(halt)),
                 ended => return Ok(ended?),
@@ -300,7 +294,7 @@ fn set_lead_zones(zones: &[String], admin: &AdminOptions) -> Result<String, Stri
         zones.iter().map(|it| format!("zone={}", percent_encode(it.as_bytes()))).collect();
     let path = format!("/lead-zones?{}", pairs.join("&"));
     let witnesses = Witnesses::of(admin, "")?;
-    let Led { partitions, partition_count } = known(witnesses.ask(|client| client.get(&path))?)?.read()?;
+    let Led { partitions, partition_count } = witnesses.ask(|client| client.get(&path))?.read()?;
     witnesses.wait_until_decided(&path)?;
     Ok(match zones {
         [] => "no zone is preferred: the first owner of each partition leads it".into(),

@@ -8,7 +8,7 @@ mod report;
 use super::client::{Answer, Client};
 use super::confirmation::{AskOptions, ask_operator};
 use super::exit::{NOT_DONE, complain, say};
-use super::follow::{LOOK_EVERY, LOOK_SOON, SILENT_MAX, Witnesses, known};
+use super::follow::{LOOK_EVERY, LOOK_SOON, SILENT_MAX, Witnesses};
 use super::options::AdminOptions;
 use super::progress::ProgressLine;
 use super::status::described;
@@ -161,7 +161,7 @@ impl Cluster {
         };
         let (number, witnesses) = (options.number, Witnesses::of(&options.admin, "")?);
         let path = format!("/sharding/{number}?action={action}");
-        let answer = known(witnesses.ask(|client| client.get(&path))?)?;
+        let answer = witnesses.ask(|client| client.get(&path))?;
         Ok(Cluster { witnesses, number, path, state: answer.read()?, told: String::new() })
     }
 

@@ -158,7 +158,7 @@ fn versions(status: &Status) -> String {
     let protocol = status.protocol.map_or_else(|| "3 or older".into(), |number| number.to_string());
     let asked = status.nodes.iter().find(|node| node.name == status.node);
     let Some((format, newest)) = asked.and_then(|node| node.format.zip(node.newest_protocol)) else {
-        return format!("format 3 or older, protocol {protocol}");
+        return format!("protocol {protocol}");
     };
     match status.protocol_waits_for.join(", ").as_str() {
         "" => format!("format {format}, protocol {protocol}"),

@@ -301,4 +301,16 @@ fn an_unknown_parameter_of_a_write_is_refused_by_name() {
     assert_eq!(cluster[0].client().ask(&["EXISTS", "k"]).unwrap(), Reply::Integer(0));
     assert_eq!(put("/kv/k?ttl_ms=60000").status, 200);
     assert!(send("POST", "/bulk?ttl_ms=5").text().contains("`ttl_ms`"));
+    for (method, path) in
+        [("DELETE", "/kv/k"), ("GET", "/keyspace/0/scan"), ("GET", "/status"), ("POST", "/compaction")]
+    {
+        let answer = send(method, &format!("{path}?later=1"));
+        // The command line reads this field.
+        let is_named = answer.text().contains(r#""unknown_parameter":"later""#);
+        assert!(answer.status == 400 && is_named, "{method} {path}: {}", answer.text());
+    }
+    assert_eq!(cluster[0].client().ask(&["EXISTS", "k"]).unwrap(), Reply::Integer(1));
+    for path in ["/metrics?later=1", "/livez?later=1", "/readyz?later=1", "/strict"] {
+        assert_eq!(http::get(cluster[0].admin, path).unwrap().status, 200, "{path}");
+    }
 }

@@ -16,7 +16,6 @@ use std::time::Duration;
 
 /// The time that the operator has seen. A later jump of the clock is not confirmed with it.
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct ConfirmQuery {
     time_ms: u64,
 }

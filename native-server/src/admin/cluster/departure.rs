@@ -15,7 +15,6 @@ use std::time::Instant;
 
 /// Who is to leave, and how.
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct DepartureQuery {
     name: String,
     /// Its number, so that nobody else is meant who comes in under its name.
@@ -42,7 +41,6 @@ enum How {
 
 /// Whose zone, and which.
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct ZoneQuery {
     name: String,
     member: Option<u16>,
@@ -103,7 +101,7 @@ struct Planned {
     disks: Vec<DiskForecast>,
     /// What does not fit, and the ways out; `None` if all fits, as far as is known.
     no_room: Option<String>,
-    /// Empty. Released programs read it.
+    /// Always empty. The manual of format 5 shows it; the next release may drop it.
     unsure: [String; 0],
 }
 

@@ -23,7 +23,6 @@ const TTL_MS_MAX: u64 = 100 * 365 * 86_400_000;
 
 /// Which keyspace, and what is to be different: from what it is, or from what a new one is like.
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct KeyspaceQuery {
     number: u8,
     /// It is to be made.
@@ -74,7 +73,7 @@ struct Planned {
     relies_on_more: bool,
     keyspace: Keyspace,
     limits: CacheLimits,
-    /// Empty. Released programs read it.
+    /// Always empty. The manual of format 5 shows it; the next release may drop it.
     unsure: [String; 0],
 }
 

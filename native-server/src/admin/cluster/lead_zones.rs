@@ -2,7 +2,7 @@
 //! cluster has decided it.
 
 use crate::admin::http::query::Checked;
-use crate::admin::http::response::{bad, no_member, problem};
+use crate::admin::http::response::{no_member, problem};
 use crate::admin::state::Admin;
 use axum::Json;
 use axum::extract::State;
@@ -26,9 +26,6 @@ pub async fn lead_zones(
     method: Method,
     Checked(pairs): Checked<Vec<(String, String)>>,
 ) -> Response {
-    if pairs.iter().any(|(name, _)| name != "zone") {
-        return bad("the only parameter is `zone`");
-    }
     let zones: Vec<String> = pairs.into_iter().map(|(_, zone)| zone).collect();
     let Some(view) = admin.shared.view() else { return no_member() };
     let topology = &view.topology;

@@ -18,7 +18,6 @@ use std::time::Duration;
 
 /// The query parameters of this route.
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct ShardingQuery {
     action: Option<Action>,
     /// The request is submitted only in this epoch, so that it overrides nothing that its sender has not seen.

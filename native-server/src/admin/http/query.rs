@@ -1,15 +1,33 @@
-//! What many routes read from a URL: the keyspace, parameters that may hold any bytes, and `local=1`.
+//! What many routes read from a URL: the keyspace, parameters that may hold any bytes, and `local=1`. Unknown parameters are
+//! refused here.
 
 use super::response::{bad, no_member};
 use crate::admin::state::Admin;
+use crate::api::parameters;
 use crate::api::percent::percent_decode;
-use axum::extract::{FromRequestParts, OriginalUri, Query};
-use axum::http::Uri;
+use axum::Json;
+use axum::extract::{FromRequestParts, OriginalUri, Query, Request};
 use axum::http::request::Parts;
-use axum::response::Response;
+use axum::http::{StatusCode, Uri};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
 use kvorum_core::base::KeyspaceId;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+
+/// Refuses a request with a parameter that its route does not know. Its sender may be newer, or may have written `ttl` for `ttl_ms`.
+pub async fn refuse_unknown(request: Request, next: Next) -> Response {
+    let target = request.uri().path_and_query().map_or("", |target| target.as_str());
+    let Some(name) = parameters::unknown(request.method().as_str(), target) else {
+        return next.run(request).await;
+    };
+    let message = match parameters::known(request.method().as_str(), target).join("`, `").as_str() {
+        "" => format!("unknown parameter `{name}`: this request takes none"),
+        known => format!("unknown parameter `{name}`: this request takes `{known}`"),
+    };
+    let body = serde_json::json!({ "code": "ERR", "message": message, "unknown_parameter": name });
+    (StatusCode::BAD_REQUEST, Json(body)).into_response()
+}
 
 /// The keyspace that a request is for: that in `/keyspace/{number}` before the rest of its path, else 0.
 pub struct Within(pub KeyspaceId);

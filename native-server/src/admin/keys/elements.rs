@@ -4,7 +4,7 @@
 use super::requests::{no_such_key, read_one, refused};
 use crate::admin::http::budget::Room;
 use crate::admin::http::login::permit_elements;
-use crate::admin::http::query::Within;
+use crate::admin::http::query::{Checked, Within};
 use crate::admin::http::response::{bad, problem};
 use crate::admin::state::Admin;
 use crate::api::collection::{Found, Part, found_in, page_op, runs_of};
@@ -13,8 +13,7 @@ use crate::api::entry::Entry;
 use crate::api::percent::percent_decode;
 use crate::shared::access::{KeyUse, Login};
 use axum::Extension;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use bytes::Bytes;
@@ -86,7 +85,6 @@ pub fn check_keyspace(admin: &Admin, keyspace: KeyspaceId) -> Result<(), String>
 
 /// Which page is wanted.
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct PageQuery {
     #[serde(default)]
     cursor: String,
@@ -94,15 +92,13 @@ pub struct PageQuery {
     count: u32,
 }
 
-type Asked = Result<Query<PageQuery>, QueryRejection>;
-
 /// `GET /elements/{key}`.
 pub async fn get(
     State(admin): State<Admin>,
     Within(keyspace): Within,
     Extension(login): Extension<Login>,
     uri: Uri,
-    query: Asked,
+    Checked(query): Checked<PageQuery>,
 ) -> Response {
     match uri.path().strip_prefix("/elements/").and_then(percent_decode) {
         Some(key) => answer(&admin, &login, keyspace, &key, query).await,
@@ -115,17 +111,19 @@ pub async fn post(
     State(admin): State<Admin>,
     Within(keyspace): Within,
     Extension(login): Extension<Login>,
-    query: Asked,
+    Checked(query): Checked<PageQuery>,
     key: Bytes,
 ) -> Response {
     answer(&admin, &login, keyspace, &key, query).await
 }
 
-async fn answer(admin: &Admin, login: &Login, keyspace: KeyspaceId, key: &[u8], query: Asked) -> Response {
-    let Query(query) = match query {
-        Ok(query) => query,
-        Err(rejection) => return bad(&rejection.body_text()),
-    };
+async fn answer(
+    admin: &Admin,
+    login: &Login,
+    keyspace: KeyspaceId,
+    key: &[u8],
+    query: PageQuery,
+) -> Response {
     let Some(cursor) = from_hex(query.cursor.as_bytes()) else { return bad("invalid cursor") };
     if let Err(why) = check_keyspace(admin, keyspace) {
         return bad(&why);

@@ -20,8 +20,7 @@ struct Hot {
     /// The key is longer, and all of its partition that begin like it count as one.
     is_prefix: bool,
     per_second: f64,
-    /// Older members do not tell it.
-    partition: Option<u16>,
+    partition: u16,
 }
 
 /// Only the keys of this partition are wanted.
@@ -39,10 +38,10 @@ fn hottest(keys: impl Iterator<Item = Hot>, login: &Login, count: usize) -> Vec<
     let mut sums = BTreeMap::new();
     for hot in keys {
         // A whole key may have been in two partitions, if its keyspace was sharded meanwhile.
-        let name = (hot.key.0.clone(), hot.is_prefix, hot.partition.filter(|_| hot.is_prefix));
+        let name = (hot.key.0.clone(), hot.is_prefix, hot.is_prefix.then_some(hot.partition));
         let (rate, partition) = (hot.per_second, hot.partition);
         let sum = sums.entry(name).or_insert(Hot { per_second: 0.0, ..hot });
-        (sum.per_second, sum.partition) = (sum.per_second + rate, partition.or(sum.partition));
+        (sum.per_second, sum.partition) = (sum.per_second + rate, partition);
     }
     let mut keys: Vec<Hot> = sums.into_values().filter(may_see).collect();
     keys.sort_by(|one, other| other.per_second.total_cmp(&one.per_second));
@@ -58,14 +57,14 @@ pub async fn hot(
     Query(extent): Query<Extent>,
     Checked(Place { partition }): Checked<Place>,
 ) -> Json<serde_json::Value> {
-    let is_wanted = |hot: &Hot| partition.is_none() || hot.partition == partition;
+    let is_wanted = |hot: &Hot| partition.is_none_or(|wanted| hot.partition == wanted);
     let shards = admin.look(|shard, _, _| shard.key_samples()).await;
     let own = shards.iter().flat_map(|(samples, span)| {
         samples.iter().filter(|sample| sample.id.keyspace == keyspace).map(|sample| Hot {
             key: OwnedWord(sample.key.to_vec()),
             is_prefix: sample.is_prefix,
             per_second: sample.weight as f64 * 1e6 / span.0 as f64,
-            partition: Some(sample.id.partition.0),
+            partition: sample.id.partition.0,
         })
     });
     let own = hottest(own.filter(is_wanted), &login, LOCAL_COUNT_MAX);
@@ -74,6 +73,6 @@ pub async fn hot(
     }
     let query = partition.map(|partition| format!("?partition={partition}")).unwrap_or_default();
     let (answers, silent) = admin.gather(&format!("/keyspace/{}/hot{query}", keyspace.0), own).await;
-    let keys = hottest(answers.into_iter().flatten().filter(is_wanted), &login, COUNT_MAX);
+    let keys = hottest(answers.into_iter().flatten(), &login, COUNT_MAX);
     Json(serde_json::json!({ "keys": keys, "silent": silent }))
 }

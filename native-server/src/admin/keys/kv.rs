@@ -5,7 +5,7 @@ use super::elements::{check_keyspace, load_op, sparse_entry};
 use super::requests::{OLD, may_be_old, message_of, no_such_key, read_one, refused, write};
 use crate::admin::http::budget::Room;
 use crate::admin::http::login::permit_elements;
-use crate::admin::http::query::Within;
+use crate::admin::http::query::{Checked, Within};
 use crate::admin::http::response::{bad, problem};
 use crate::admin::state::Admin;
 use crate::api::entry::{BulkFailure, BulkReply, Entry, read_entries};
@@ -15,8 +15,7 @@ use crate::shared::access::{KeyUse, Login};
 use axum::Extension;
 use axum::Json;
 use axum::body::Bytes as Body;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -63,7 +62,6 @@ fn no_string(kind: Kind, value: &Bytes) -> Response {
 
 /// How long a value lives.
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)] // Who writes `ttl` for `ttl_ms` would otherwise have a value that never ends.
 pub struct PutQuery {
     ttl_ms: Option<u64>,
 }
@@ -73,13 +71,9 @@ pub async fn put(
     State(admin): State<Admin>,
     Within(keyspace): Within,
     uri: axum::http::Uri,
-    query: Result<Query<PutQuery>, QueryRejection>,
+    Checked(query): Checked<PutQuery>,
     value: Body,
 ) -> Response {
-    let Query(query) = match query {
-        Ok(query) => query,
-        Err(rejection) => return bad(&rejection.body_text()),
-    };
     let Some(key) = key(&uri) else { return bad("the key is not percent-encoded") };
     // As `KV.PUT` has it: what is too large for a number of this kind is too large for the other one, too.
     let ttl_ms = query.ttl_ms.map(|ttl_ms| i64::try_from(ttl_ms).unwrap_or(i64::MAX));
@@ -102,22 +96,13 @@ fn key(uri: &axum::http::Uri) -> Option<Bytes> {
     percent_decode(uri.path().strip_prefix("/kv/")?).map(Bytes::from)
 }
 
-/// `POST /bulk` takes none: each entry says when it ends.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct BulkQuery {}
-
 /// `POST /bulk`: entries to be written, all in flight together.
 pub async fn bulk(
     State(admin): State<Admin>,
     Within(keyspace): Within,
     Extension(login): Extension<Login>,
-    query: Result<Query<BulkQuery>, QueryRejection>,
     body: Body,
 ) -> Response {
-    if let Err(rejection) = query {
-        return bad(&rejection.body_text());
-    }
     let Some(entries) = read_entries(&body) else {
         return bad("the body is not a sequence of complete entries");
     };

@@ -101,7 +101,7 @@ async fn ask(admin: &Admin, name: &str, id: JournalId, cursor: u32) -> Result<Fo
     let JournalId { partition, keyspace } = id;
     let path = format!("/keyspace/{}/largest?partition={}&cursor={cursor}&local=1", keyspace.0, partition.0);
     serde_json::from_slice(&admin.ask_named(name, &path).await?)
-        .map_err(|_| "it runs an older version".into())
+        .map_err(|error| format!("its answer cannot be read: {error}"))
 }
 
 /// `GET /largest?partition=P&cursor=C`.

@@ -3,7 +3,7 @@
 
 use super::status::{self, Local};
 use crate::admin::http::query::Checked;
-use crate::admin::http::response::{bad, no_member, problem};
+use crate::admin::http::response::{no_member, problem};
 use crate::admin::state::Admin;
 use crate::api::can_stop::{CanStop, Missing, Stop};
 use crate::reactor::why_unready;
@@ -22,9 +22,6 @@ pub async fn can_stop(
     State(admin): State<Admin>,
     Checked(pairs): Checked<Vec<(String, String)>>,
 ) -> Response {
-    if pairs.iter().any(|(parameter, _)| parameter != "name") {
-        return bad("the only parameter is `name`");
-    }
     let Some(view) = admin.shared.view() else { return no_member() };
     let members = &view.topology.members;
     if let Some((_, name)) = pairs.iter().find(|(_, name)| view.topology.member_named(name).is_none()) {
@@ -72,7 +69,7 @@ struct Faults {
     broken_links: Vec<[MemberId; 2]>,
 }
 
-/// Asks all members. Those of the release before have both routes too.
+/// Asks all members.
 async fn faults(admin: &Admin, view: &View) -> Faults {
     let ask = |path| admin.call_members(view, Method::GET, path);
     let (own, readiness, statuses) =

@@ -79,9 +79,7 @@ pub async fn copies_of(
     places: &Places,
     (keyspace, key): (KeyspaceId, &[u8]),
 ) -> Vec<(u32, Copies)> {
-    // Older members have the route only without a keyspace.
-    let within = if keyspace.0 == 0 { String::new() } else { format!("/keyspace/{}", keyspace.0) };
-    let path = format!("{within}/copies/{}", percent_encode(key));
+    let path = format!("/keyspace/{}/copies/{}", keyspace.0, percent_encode(key));
     let (own, others) = tokio::join!(admin.copies(keyspace, key), admin.ask_members(view, &path));
     let mut held: Vec<(MemberId, Copies)> =
         own.into_iter().flatten().map(|copies| (view.me, copies)).collect();

@@ -31,7 +31,6 @@ struct Slow {
     partition: Option<u16>,
     key: Option<OwnedWord>,
     /// So many more commands have waited with it.
-    #[serde(default)]
     others: u32,
 }
 
@@ -94,8 +93,7 @@ pub async fn slow_log(
     let own: Vec<Slow> = own.into_iter().filter(is_wanted).take(COUNT_MAX).collect();
     let (answers, silent) =
         if extent.is_local() { (vec![own], Vec::new()) } else { admin.gather(&path, own).await };
-    // Older members ignore the query.
-    let mut commands = latest(answers.into_iter().flatten().filter(is_wanted).collect());
+    let mut commands = latest(answers.into_iter().flatten().collect());
     let may_see_all = permit_named(&login.user, b"slowlog|get").is_ok();
     for command in &mut commands {
         command.key.take_if(|key| !may_see_all || !login.user.may_use(&key.0, KeyUse::READ));

@@ -35,43 +35,30 @@ pub struct Local {
     hints: u64,
     keys: u64,
     tombstones: u64,
-    #[serde(default)]
-    bytes: Option<u64>,
-    #[serde(default)]
+    bytes: u64,
     uncollected_seconds: u64,
     /// Its disk has returned damaged data, and it was not refilled since.
-    #[serde(default)]
     pub damaged: bool,
     /// Why it takes no writes, if it takes none.
-    #[serde(default)]
     pub refusing: Option<String>,
-    /// Its list of problems; older builds have none.
-    #[serde(default)]
+    /// Its list of problems.
     problems: Vec<Reported>,
     /// What is free on its disk, within `--disk-max`.
-    #[serde(default)]
     free_bytes: Option<u64>,
-    /// Of its build; older builds do not say it.
-    #[serde(default)]
-    version: Option<String>,
-    /// The format of its data folder; builds before format 4 do not say it.
-    #[serde(default)]
+    /// Of its build.
+    version: String,
+    /// The format of its data folder.
     format: Option<u32>,
-    /// The newest peer protocol of its build; builds before protocol 6 do not say it.
-    #[serde(default)]
+    /// The newest peer protocol of its build.
     newest_protocol: Option<u16>,
-    #[serde(default)]
     usage: Usage,
-    /// What it holds of each database; builds before protocol 6 do not say it.
-    #[serde(default)]
+    /// What it holds of each database.
     sizes: Sizes,
-    #[serde(default)]
     progress: Option<Progress>,
     /// How far it has copied the keyspace that is being sharded, if it runs the copier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     copy_progress: Option<Progress>,
-    /// The names of the members that do not answer its own probes; builds before protocol 7 do not say it.
-    #[serde(default)]
+    /// The names of the members that do not answer its own probes. `None` if its control does not answer.
     pub unheard: Option<Vec<String>>,
     /// Of the trees of the partitions that it holds.
     pub roots: BTreeMap<u16, String>,
@@ -134,13 +121,13 @@ pub async fn describe(admin: &Admin, is_brief: bool) -> Local {
         hints: 0,
         keys: 0,
         tombstones: 0,
-        bytes: Some(0),
+        bytes: 0,
         uncollected_seconds: 0,
         damaged: admin.shared.view().is_some_and(|view| view.refill.is_damaged),
         refusing: None,
         problems: own.into_iter().map(|problem| Reported::by(name, problem)).collect(),
         free_bytes: None,
-        version: Some(env!("CARGO_PKG_VERSION").into()),
+        version: env!("CARGO_PKG_VERSION").into(),
         format: Some(Format::LATEST.0),
         newest_protocol: Some(Protocols::ALL.newest),
         usage: usage::measure(admin),
@@ -159,8 +146,7 @@ pub async fn describe(admin: &Admin, is_brief: bool) -> Local {
         local.free_bytes = snapshot.disk.space.map(|space| space.free_bytes);
         let engine = &snapshot.engine;
         local.refusing = local.refusing.or_else(|| engine.refusing.clone());
-        let bytes = engine.memtable_bytes + engine.table_bytes.iter().sum::<u64>();
-        local.bytes = local.bytes.map(|sum| sum + bytes);
+        local.bytes += engine.memtable_bytes + engine.table_bytes.iter().sum::<u64>();
         local.uncollected_seconds = local.uncollected_seconds.max(snapshot.counters.uncollected_seconds);
         let roots = snapshot.roots.iter().filter(|_| !is_brief);
         local.roots.extend(roots.map(|(partition, root)| (partition.0, format!("{root:032x}"))));
@@ -208,7 +194,7 @@ async fn cluster(admin: &Admin, view: &View, own: Local, is_brief: bool) -> Stat
                 Liveness::Down => "down",
             }
             .into(),
-            version: answer.and_then(|local| local.version.clone()),
+            version: answer.map(|local| local.version.clone()),
             format: answer.and_then(|local| local.format),
             newest_protocol: answer.and_then(|local| local.newest_protocol),
             listen: member.listen.clone(),
@@ -224,7 +210,7 @@ async fn cluster(admin: &Admin, view: &View, own: Local, is_brief: bool) -> Stat
             refusing: answer.and_then(|local| local.refusing.clone()),
             hints: answer.map(|local| local.hints),
             keys: answer.map(|local| local.keys),
-            bytes: answer.and_then(|local| local.bytes),
+            bytes: answer.map(|local| local.bytes),
             free_bytes: answer.and_then(|local| local.free_bytes),
             usage: answer.map(|local| local.usage).unwrap_or_default(),
             progress: answer.and_then(|local| local.progress),

@@ -2,6 +2,7 @@
 //! TLS handshake costs more than most of them.
 
 use super::Admin;
+use crate::api::parameters::{STRICT_PATH, unreleased};
 use crate::host::stream::AsyncStream;
 use crate::shared::member_states::others;
 use axum::body::{Body, to_bytes};
@@ -124,6 +125,13 @@ impl Admin {
         answer.map_err(|why| format!("its admin port {address} cannot be used by {me}: {why}"))
     }
     async fn call(&self, address: &str, method: Method, path: &str) -> Answer {
+        if let Some(name) = unreleased(method.as_str(), path) {
+            let strict = self.send(address, Method::GET, STRICT_PATH).await;
+            strict.map_err(|why| format!("it may be too old for the parameter `{name}` ({why})"))?;
+        }
+        self.send(address, method, path).await
+    }
+    async fn send(&self, address: &str, method: Method, path: &str) -> Answer {
         // The other side may have closed a connection that was kept.
         if let Some(sender) = self.pool.take(address)
             && let Ok(answer) = self.exchange(address, sender, method.clone(), path).await

@@ -31,8 +31,5 @@ fn ask(client: &Client, Question { member, query }: &Question) -> Result<Answer,
         let separator = if path.contains('?') { '&' } else { '?' };
         path += &format!("{separator}member={}", percent_encode(name.as_bytes()));
     }
-    match client.get(&path)? {
-        answer if answer.status == 404 => Err("the node's version cannot make backups: upgrade it".into()),
-        answer => Answer::decode(query, &answer.done()?.into()),
-    }
+    Answer::decode(query, &client.get(&path)?.done()?.into())
 }

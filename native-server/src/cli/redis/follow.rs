@@ -20,7 +20,7 @@ use crate::api::entry::Entry;
 use crate::cli::client::Client;
 use crate::cli::exit::{DONE, PARTLY, complain};
 use crate::cli::libraries::Codes;
-use crate::cli::loading::{Findings, Loader, OLDER_NODE, Target, has_keys, keys, quoted, scan};
+use crate::cli::loading::{Findings, Loader, Target, has_keys, keys, quoted, scan};
 use crate::cli::options::KeysOptions;
 use bytes::Bytes;
 use kvorum_core::base::glob_matches;
@@ -59,7 +59,7 @@ struct Follower<'a> {
 pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result<(u8, String), String> {
     let (stopped_at, client, keyspace) = (watch_signals()?, Client::of_keys(at), at.keyspace);
     let target = Target::ask(&client)?;
-    if !target.may_delete.ok_or(OLDER_NODE)? {
+    if !target.may_delete {
         return Err("--follow deletes keys, and this user of the cluster may not run DEL".into());
     }
     let mut follower = Follower {
