@@ -1,4 +1,4 @@
-/** The types that commit 8a31f71 has added, used as `program.ts` uses the earlier ones. It is compiled, not run. */
+/** The types of stores in folders, and of strong clusters. It is compiled, not run. */
 import { Cluster, Store } from "kvorum";
 import type {
   BatchOperation,

@@ -1,4 +1,4 @@
-/** The types that commit 44d1c2f9 has added. It is compiled, not run. */
+/** The types of Redis commands in a cluster. It is compiled, not run. */
 import { Cluster } from "kvorum";
 import type { Argument, BytesReply, ClusterOptions, CommandInfo, KeyPicture, KvorumError, Reply } from "kvorum";
 

@@ -1,4 +1,4 @@
-/** The types that commit fc82cd02 has added. It is compiled, not run. */
+/** The types of the placement. It is compiled, not run. */
 import { Cluster } from "kvorum";
 import type { ClusterOptions, NodeSummary, ResolvedOptions } from "kvorum";
 

@@ -1,4 +1,4 @@
-/** The types that commit d03cecc8 has added. It is compiled, not run. */
+/** The types of `update`, `compact` and `destroy`. It is compiled, not run. */
 import { Store, load } from "kvorum";
 import type { Change, CollectionPicture, DestroyOptions, KeptOptions, KeyPicture, KvorumErrorCode } from "kvorum";
 

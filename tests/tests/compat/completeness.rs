@@ -1,4 +1,4 @@
-//! Checks that the conversations use every command and every flag that the released builds have listed.
+//! Checks that the conversations use every command and every flag that the last release has listed.
 //!
 //! The lists are recorded ones, so what is not released yet needs no conversation.
 
@@ -33,7 +33,7 @@ fn every_command_has_its_conversation() {
         listed
             .extend(names.iter().filter_map(Tree::text).filter(|name| !name.contains('<')).map(String::from));
     }
-    assert!(listed.len() >= 256, "{listed:?}");
+    assert!(listed.len() >= 273, "{listed:?}");
     let lines = steps.iter().flat_map(|step| &step.asked);
     // A subcommand is listed as `acl|log`.
     let names_of = |line: &String| {
@@ -47,7 +47,7 @@ fn every_command_has_its_conversation() {
 
 #[test]
 fn every_subcommand_and_flag_has_its_conversation() {
-    let steps = steps_of(&["server", "command-line", "admin-port", "simulator"]);
+    let steps = steps_of(&["commands", "server", "command-line", "admin-port", "simulator"]);
     let lines = steps.iter().flat_map(|step| &step.asked).filter_map(|line| match &words_of(line)[..] {
         ["kvorum", words @ ..] => Some(words.to_vec()),
         ["server" | "launch", flags @ ..] => Some([&["server"], flags].concat()),
@@ -72,6 +72,6 @@ fn every_subcommand_and_flag_has_its_conversation() {
             }
         }
     }
-    assert!(listed_count >= 273, "only {listed_count} subcommands and flags were found in the recorded help");
+    assert!(listed_count >= 286, "only {listed_count} subcommands and flags were found in the recorded help");
     assert!(silent.is_empty(), "no conversation in tests/compat runs {silent:#?}");
 }

@@ -1,4 +1,4 @@
-//! Checks that programs written for an earlier version work with this one, as `tests/compat/README.md` promises.
+//! Checks that programs that follow the manual of the last release work with this one, as `tests/compat/README.md` promises.
 //!
 //! Each file there is a conversation: what is sent, and what must still come back.
 
@@ -129,8 +129,8 @@ fn hold(folder_name: &str, protocols: &[u8]) {
     let problems = problems.into_inner().unwrap();
     assert!(
         problems.is_empty(),
-        "{} steps are no longer answered as programs know it:\n\n{}\nKeep the old way open beside the new one; \
-         tests/compat/README.md says what to do about a wrong result that was corrected.",
+        "{} steps are no longer answered as programs know it:\n\n{}\nThe manual of the last release shows these; \
+         tests/compat/README.md says what to do.",
         problems.len(),
         problems.join("\n")
     );

@@ -4,7 +4,7 @@ use crate::conversation::{Answer, Said, fill};
 use crate::fit::Names;
 use crate::tree::Tree;
 use crate::wire::{Wire, text_of};
-use kvorum_tests::http::{self, Message, WebSocket};
+use kvorum_tests::http;
 use kvorum_tests::node::{Node, PATIENCE, binary, free_address};
 use kvorum_tests::wait::until;
 use rustix::process::{Pid, Signal, kill_process};
@@ -118,7 +118,6 @@ impl Stage {
                 Ok(Answer::default())
             }
             ["interrupt"] => self.interrupt(),
-            ["console", _] => self.console(&args[1]),
             ["server" | "launch" | "kvorum", ..] => self.process(&texts, &[]),
             ["on", name] => {
                 self.at = self.place(name)?;
@@ -171,8 +170,6 @@ impl Stage {
             }
             ["http", method, path, ..] => self.http(method, path, &args[3..]),
             ["pages", path] => self.pages(path),
-            ["events"] => self.events("/events"),
-            ["events", path] => self.events(path),
             ["write", name, _] => {
                 std::fs::write(self.dir.path().join(name), &args[2]).map_err(told)?;
                 Ok(Answer::default())
@@ -318,46 +315,6 @@ impl Stage {
                 None => return Ok(answer),
             }
         }
-    }
-    /// Listens to a node until each kind of message has come: the first one, records, and what is told each second.
-    fn events(&mut self, path: &str) -> Outcome {
-        let node = self.nodes.get(self.at).ok_or("no node runs")?;
-        let mut socket = WebSocket::open(node.admin, path, None).map_err(told)?;
-        let (mut texts, mut kinds) = (Vec::new(), BTreeSet::new());
-        while texts.len() < 2 || kinds.is_empty() {
-            match socket.receive().map_err(told)? {
-                Message::Text(text) => {
-                    texts.push(Tree::parse(&text).ok_or("a text message is no JSON")?);
-                    // Something to tell of.
-                    node.client().ask(&["SET", "seen", "by all"]).map_err(told)?;
-                }
-                Message::Binary(bytes) => {
-                    let mut words =
-                        bytes.as_chunks::<4>().0.iter().map(|w| u32::from_le_bytes([w[0], w[1], w[2], w[3]]));
-                    while let Some(head) = words.next() {
-                        kinds.insert(i64::from(head & 0xffff));
-                        let length = (head >> 16).checked_sub(2).ok_or("a record has no length")?;
-                        words.nth(length as usize).ok_or("a record is cut off")?;
-                    }
-                }
-                Message::Other(opcode) => return Err(format!("a message of kind {opcode}")),
-            }
-        }
-        let kinds = Tree::List(kinds.into_iter().map(Tree::whole).collect());
-        let second = texts.swap_remove(1);
-        said([texts.swap_remove(0), second, kinds].into_iter().map(Said::Value).collect())
-    }
-
-    /// Sends commands and `QUIT` through `/console`. Returns all replies, with blanks between their lines.
-    fn console(&self, commands: &[u8]) -> Outcome {
-        let node = self.nodes.get(self.at).ok_or("no node runs")?;
-        let mut socket = WebSocket::open(node.admin, "/console", Some(&node.url())).map_err(told)?;
-        socket.send(&[commands, b"QUIT\r\n"].concat()).map_err(told)?;
-        let mut replies = Vec::new();
-        while let Message::Binary(bytes) = socket.receive().map_err(told)? {
-            replies.extend(bytes);
-        }
-        said(vec![Said::Value(Tree::Text(text_of(&replies).trim_end().replace("\r\n", " ")))])
     }
 
     /// Prepares a run of the binary in the folder of the conversation.
