@@ -290,7 +290,7 @@ describe("a live scene", () => {
     const model = attached();
     const own = picture();
     own.nodes[1] = { ...summary("n2", { member: 2, admin: B }), hints: 4, keys: 99, memtableBytes: 5 };
-    model.on({ kind: "pictures", address: B, pictures: { cluster: own, node: null, key: null }, key: null, atMs: 50_500 });
+    model.on({ kind: "pictures", address: B, pictures: { cluster: own, node: null, key: null, keyMode: null }, key: null, atMs: 50_500 });
     expect(model.picture()?.nodes[1]).toMatchObject({ hints: 4, keys: 99, memtableBytes: 5 });
     own.nodes[0] = summary("n1", { member: 1, admin: A, keys: 12_345 });
     expect(model.picture()?.nodes[0]?.keys).toBe(10);
@@ -354,7 +354,7 @@ describe("a live scene", () => {
     const model = attached();
     const down = { ...picture(), nodes: picture().nodes.map((node, place) => (place === 0 ? { ...node, state: "down" as const } : node)) };
     const post = (address: string, cluster: ReturnType<typeof picture>, atMs: number): void =>
-      model.on({ kind: "pictures", address, pictures: { cluster, node: null, key: null }, key: null, atMs });
+      model.on({ kind: "pictures", address, pictures: { cluster, node: null, key: null, keyMode: null }, key: null, atMs });
     post(A, picture(), 53_000);
     post(B, down, 53_500);
     expect(model.picture()?.nodes[0]?.state).toBe("up");
@@ -370,7 +370,7 @@ describe("a live scene", () => {
     model.hold(true);
     const turned = picture();
     turned.nodes.reverse();
-    model.on({ kind: "pictures", address: A, pictures: { cluster: turned, node: null, key: null }, key: null, atMs: 53_000 });
+    model.on({ kind: "pictures", address: A, pictures: { cluster: turned, node: null, key: null, keyMode: null }, key: null, atMs: 53_000 });
     model.on({ kind: "heat", database: 0, heat: HEAT, atMs: 53_000 });
     model.tick(54_000);
     expect([model.picture(), model.facts().heat, model.facts().density, model.facts().wallMs]).toEqual(before);
@@ -507,7 +507,7 @@ describe("a live scene", () => {
       actors: [],
     });
     const post = (address: string, cluster: ReturnType<typeof picture>, keyPicture: ReturnType<typeof keyOf>) =>
-      model.on({ kind: "pictures", address, pictures: { cluster, node: null, key: keyPicture }, key, atMs: 50_500 });
+      model.on({ kind: "pictures", address, pictures: { cluster, node: null, key: keyPicture, keyMode: "available" }, key, atMs: 50_500 });
     post(A, picture(), keyOf([{ node: 0, hintFor: null, siblings: 1 }, { node: 1, hintFor: null, siblings: 9 }]));
     // The second counts places in another order, and knows its own copy best.
     const turned = picture();
@@ -527,7 +527,7 @@ describe("a live scene", () => {
       const copies = holders.map((node) => ({ node, hintFor: null, siblings: 1, isCurrent: true, isSynced: true }));
       const siblings = [{ value, dot: value, actor: "n1", counter: 1, stampMs: 0, expiresAtMs: null }];
       const key = { key: "k", slot: 1, partition: 0, walk: [], copies, siblings, common: [], actors: [] };
-      model.on({ kind: "pictures", address, pictures: { cluster: picture(), node: null, key }, key: "k", atMs });
+      model.on({ kind: "pictures", address, pictures: { cluster: picture(), node: null, key, keyMode: "available" }, key: "k", atMs });
     };
     post(B, "old", [0, 1, 2], 50_100);
     post(A, "new", [0, 1, 2], 50_200);
