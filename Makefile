@@ -16,18 +16,17 @@ TALLY := tests/tools/tally.py
 # Makes its targets at the same time. Cargo gets no job server: it would share the few slots with steps that only wait.
 SIDE_BY_SIDE = KVORUM_SIDE_BY_SIDE=1 $(MAKE) -s -j5
 NEED := tests/tools/need.sh
+# The nextest that need.sh has installed, or else the machine's own.
+NEXTEST = $(shell command -v .tools/nextest/bin/cargo-nextest || echo $(CARGO)) nextest
 # With the server among the packages, cargo picks the same features as for the binary, and compiles the core only once.
 NATIVE := --locked -p kvorum-server -p kvorum-tests -p kvorum-embed
 # Only the command line sets these: a variable of that name in the environment must not leave tests out.
 TEST :=
-SUITE = $(if $(RECORD),*,$(if $(TEST),processes,*))
-RECORD :=
+SUITE = $(if $(TEST),processes,*)
 KIND :=
 CRATE := core
 # The last released commit, from whose server `make test-long` upgrades.
-RELEASED := fc82cd02
-# The release before that, whose nodes this build refuses.
-OLDER := 44d1c2f9
+RELEASED := 746d68cd
 UNOPTIMIZED := --config profile.wasm-dev.opt-level=0 --profile wasm-dev
 
 .PHONY: help
@@ -48,7 +47,7 @@ check: fmt tidy unit-$(CRATE) ## Format, house rules, and the unit tests of CRAT
 
 # KVORUM_TESTS tells the runners which tier to take. CONTRIBUTING.md says what belongs in each.
 test: ## The quick tests: the core, real nodes, released folders, the simulator, the package and the page
-	@echo "building the server, its page and the tests, and running the quick ones: 9 to 18 minutes the first time, on two cores"
+	@echo "building the server, its page and the tests, and running the quick ones. CONTRIBUTING.md says how long that takes"
 	@$(TALLY) $@ '$(MAKE) KVORUM_TESTS=quick test-steps'
 ci: ## Every kind of check once: `make test`, linters, the other tests, stock clients, named bugs. A skipped test fails
 	@$(TALLY) --no-skips $@ '$(MAKE) test && $(MAKE) KVORUM_TESTS=ci ci-steps'
@@ -67,8 +66,7 @@ test-long-steps:
 	@$(SIDE_BY_SIDE) optimized-server tarball soak-long sabotage-long unit-core-long fuzz-short valgrind long-test-tools released-server
 	@KVORUM_BIN="$(RELEASE_BIN)" $(SIDE_BY_SIDE) wasm-test-long page-test-long
 	@$(MAKE) tarball-test
-	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_FORMER_BIN="$(CURDIR)/target/released/$(RELEASED)/kvorum" \
-		KVORUM_OLDER_BIN="$(CURDIR)/target/released/$(OLDER)/kvorum" $(MAKE) process-test
+	@KVORUM_BIN="$(RELEASE_BIN)" KVORUM_FORMER_BIN="$(CURDIR)/target/released/$(RELEASED)/kvorum" $(MAKE) process-test
 	@tests/tools/step.py dist-check 'tests/dist/if-possible.sh $(MAKE) dist-check'
 
 # The order within a tier. Only one cargo at a time can build in target/debug, so those steps form a chain. A compiler often
@@ -97,12 +95,14 @@ endif
 
 # ---- Tools
 
-.PHONY: wasm-target rust-tools demo-tools browser test-tools long-test-tools lint-tools web-packages npm-packages wasm-pack
+.PHONY: wasm-target rust-tools nextest demo-tools browser test-tools long-test-tools lint-tools web-packages npm-packages wasm-pack
 wasm-target:
 	$(BUILD) '$(NEED) wasm-target'
 # Two runs of rustup must not overlap, nor two of apt.
 rust-tools: wasm-target
 	$(BUILD) '$(NEED) rust bare-metal-target'
+nextest:
+	$(BUILD) '$(NEED) nextest'
 demo-tools:
 	$(BUILD) '$(NEED) node redis-cli curl'
 browser:
@@ -146,8 +146,8 @@ optimized-library:
 	$(BUILD) '$(CARGO) build --release --locked -p kvorum-server --lib'
 optimized-server: optimized-library page store-module
 	$(BUILD) '$(CARGO) build --release --locked -p kvorum-server'
-released-server: ## The servers of the commits RELEASED and OLDER, from the history, into target/released/COMMIT/kvorum
-	$(BUILD) 'tests/tools/released.sh $(RELEASED) && tests/tools/released.sh $(OLDER)'
+released-server: ## The server of the commit RELEASED, from the history, into target/released/COMMIT/kvorum
+	$(BUILD) 'tests/tools/released.sh $(RELEASED)'
 
 cluster-module: wasm-target $(WASM_OPT)
 	$(BUILD) '$(BINDGEN) kvorum.wasm'
@@ -167,8 +167,8 @@ web/dist/index.html: wasm/npm/dist/kvorum.wasm $(PAGE_INPUTS) | web-packages
 .PHONY: fmt tidy clippy lint no-std
 fmt:
 	$(STEP) '$(CARGO) fmt --all --check'
-tidy:
-	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-tidy && tests/peers/summary.py --check'
+tidy: nextest
+	$(STEP) '$(UNIT_TESTS) --locked -p kvorum-tidy && tests/peers/summary.py --check'
 clippy: rust-tools
 	$(BUILD) '$(CARGO) clippy --workspace --all-targets --locked -- -D warnings'
 lint: lint-tools store-module npm-packages ## ruff, mypy, shellcheck, eslint and tsc on the files that are not exempt
@@ -179,25 +179,32 @@ no-std: rust-tools ## The core compiles without std, for bare metal
 
 # ---- Rust tests
 
+# It prints only the tests that fail or are slow.
+UNIT_TESTS = $(NEXTEST) run --cargo-quiet --status-level slow
+
 .PHONY: unit-core unit-core-long unit-server examples valgrind unit-wasm process-build process-test fuzz-short
+unit-core unit-core-long unit-server unit-wasm process-test fuzz-short: nextest
 unit-core:
-	$(STEP) '$(CARGO) test --quiet --locked -p kvorum-core --lib -- $(TEST)'
+	$(STEP) '$(UNIT_TESTS) --locked -p kvorum-core --lib $(TEST)'
 unit-core-long:
-	$(STEP) 'KVORUM_TESTS=long $(CARGO) test --quiet --locked -p kvorum-core --lib'
+	$(STEP) 'KVORUM_TESTS=long $(UNIT_TESTS) --locked -p kvorum-core --lib'
 # Optimizing the server once more takes longer than these tests run without it. Unoptimized code needs more stack.
-SERVER_TESTS = RUST_MIN_STACK=16777216 $(CARGO) test --quiet --config profile.dev.package.kvorum-server.opt-level=0 $(NATIVE) --lib
+SERVER_LIBRARIES := --config profile.dev.package.kvorum-server.opt-level=0 $(NATIVE) --lib
+LARGE_STACK := RUST_MIN_STACK=16777216
+# nextest runs no doc tests, and no examples without a harness.
 unit-server:
-	$(STEP) '$(SERVER_TESTS) -- $(TEST)$(if $(TEST),, && $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
+	$(STEP) '$(LARGE_STACK) $(UNIT_TESTS) $(SERVER_LIBRARIES) $(or $(TEST),&& $(CARGO) test --quiet $(NATIVE) -p kvorum-core --doc)'
 # With the server among the packages, they share its build of the core.
 examples:
 	$(STEP) '$(CARGO) test $(NATIVE) -p kvorum-core --examples'
 VALGRIND := valgrind --quiet --error-exitcode=9 --leak-check=full --errors-for-leak-kinds=definite --show-leak-kinds=definite
-# The tests that are left out measure time, or take many minutes there.
+# The tests that are left out measure time, or take many minutes there. With `cargo test`, valgrind loads the program only once.
 valgrind: ## The tests of the bridge to Lua under valgrind
 	$(BUILD) '$(NEED) valgrind'
-	$(STEP) '$(SERVER_TESTS) --config "target.\"cfg(all())\".runner = \"$(VALGRIND)\"" -- script::lua --skip long --skip patterns'
+	$(STEP) '$(LARGE_STACK) $(CARGO) test --quiet $(SERVER_LIBRARIES) --config "target.\"cfg(all())\".runner = \"$(VALGRIND)\"" \
+		-- script::lua --skip long --skip patterns'
 unit-wasm:
-	$(STEP) '$(CARGO) test --quiet $(UNOPTIMIZED) --locked -p kvorum-wasm --lib -- $(TEST)'
+	$(STEP) '$(UNIT_TESTS) $(subst --profile,--cargo-profile,$(UNOPTIMIZED)) --locked -p kvorum-wasm --lib $(TEST)'
 
 process-build: server
 	$(BUILD) '$(CARGO) build $(NATIVE) --test "*"'
@@ -205,12 +212,23 @@ process-build: server
 ifneq ($(KVORUM_TESTS),quick)
 process-test: $(if $(filter long,$(KVORUM_TESTS)),long-)test-tools $(if $(filter processes,$(SUITE)),,store-module npm-packages)
 endif
+PROFILE = $(or $(filter-out short,$(KVORUM_TESTS)),ci)
+REPORT = target/nextest/$(PROFILE)/junit.xml
+SUITES = $(NATIVE) --test "$(SUITE)"
+# The profile `ci` contains the quick tests, which `make ci` has already run.
+NOT_QUICK = -E "all() $$($(NEXTEST) list --cargo-quiet --profile quick -T oneline $(SUITES) | sed -E "s/(.*) (.*)/- (binary_id(=\1) \& test(=\2))/")"
+PICKED = $(if $(TEST),--ignore-default-filter $(TEST),$(if $(filter ci,$(KVORUM_TESTS)),$(NOT_QUICK)))
+# These tests mostly wait for their nodes, so four run for each core. Memory and disk set that limit.
+THREADS = $(shell echo $$((4 * $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN))))
+process-test: export KVORUM_BIN ?= $(abspath $(or $(CARGO_TARGET_DIR),target))/debug/kvorum
 process-test: ## Real nodes, side by side. TEST=TEXT picks tests by name, from SUITE=processes or another one
-	$(STEP) 'tests/tools/process_tests.py --suite "$(SUITE)" $(if $(RECORD),--record) $(TEST)'
+	$(STEP) 'rm -f $(REPORT) && $(CARGO) build $(SUITES) --bin kvorum && \
+		$(NEXTEST) run --cargo-quiet --profile $(PROFILE) --test-threads $(THREADS) $(SUITES) $(PICKED); \
+		status=$$?; tests/tools/figures.py $(REPORT) && exit $$status'
 
 fuzz-short: ## Random bytes for every decoder, from a new seed
 	$(STEP) 'KVORUM_FUZZ=$(or $(KVORUM_FUZZ),10) KVORUM_FUZZ_SEED=$(or $(KVORUM_FUZZ_SEED),$(shell date +%s)) \
-		$(CARGO) test --quiet --locked -p kvorum-core --lib any_bytes'
+		$(UNIT_TESTS) --locked -p kvorum-core --lib any_bytes'
 
 # ---- The simulator
 

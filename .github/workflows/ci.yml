@@ -43,6 +43,7 @@ jobs:
           path: |
             /usr/local/cargo/registry
             target/*
+            !target/nextest
             !target/npm
             !target/packages
             !target/steps

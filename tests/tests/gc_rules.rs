@@ -313,7 +313,6 @@ fn cases(without: Option<Rule>) -> impl Iterator<Item = Case> {
     values.into_iter().flat_map(move |values| rounds.map(|rounds| Case { values, rounds, without }))
 }
 
-// Tier: long
 #[test]
 fn nothing_is_lost_and_nothing_comes_back_in_any_order_of_events() {
     for case in cases(None) {

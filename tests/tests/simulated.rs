@@ -1,5 +1,4 @@
-//! Simulated scenes that are or were on the list of known faults, which takes only integration tests, and those that
-//! need the core's real constants: its unit tests have smaller ones.
+//! Simulated scenes of known and mended faults, and those that need the core's real constants: its unit tests have smaller ones.
 
 use bytes::Bytes;
 use kvorum_core::base::{Micros, Random};
@@ -30,7 +29,6 @@ fn a_burst_in_a_single_keyspace_is_answered_in_time() {
 
 /// These are the rolling restarts of the profile `large` in a single keyspace, at 1 Mbit/s instead of 2. In few of
 /// them a request meets a full link, so the test takes many.
-// Tier: long
 #[test]
 fn a_node_that_catches_up_on_a_slow_link_holds_up_no_request() {
     let large = Profile::named("large").expect("a profile keeps its name");
@@ -148,7 +146,10 @@ impl Scene {
 }
 
 /// The dead node has owned a large partition and an empty one. The large copy takes over 20 seconds.
+///
+/// Known fault: docs/concepts/known-issues.md#with-two-copies-the-partitions-of-a-removed-owner-wait-for-all-moves
 #[test]
+#[should_panic(expected = "an empty partition has waited for the copy of another")]
 fn an_empty_partition_of_a_removed_owner_does_not_wait_for_the_copy_of_another() {
     let mut scene = Scene::new(Options { n: 2, ..Options::calm(1, 4) }, "");
     let [alive, dead] = scene.owners_of("large")[..] else { panic!("a key has two owners") };
@@ -167,7 +168,10 @@ fn an_empty_partition_of_a_removed_owner_does_not_wait_for_the_copy_of_another()
 
 /// Three of five disks are full, so some writes are only on n0, and on n4 as a hint. Then n4 loses its disk and is
 /// refilled, while two other owners still have no room for those writes. Last, backups are made without n0.
+///
+/// Known fault: docs/concepts/known-issues.md#a-refill-or-removal-can-end-while-a-write-has-only-one-copy
 #[test]
+#[should_panic(expected = "a backup lacks a write whose hint was lost")]
 fn a_backup_without_an_owner_has_the_writes_whose_hints_were_lost() {
     let mut options = Options::calm(1, 5);
     options.faults.full_disks = Level::High;
@@ -186,7 +190,10 @@ fn a_backup_without_an_owner_has_the_writes_whose_hints_were_lost() {
 
 /// An owner misses a delete, and then coordinates a second one. Only the first answers of the other owners say that the
 /// key was gone.
+///
+/// Known fault: docs/concepts/known-issues.md#a-delete-can-count-a-key-that-was-gone
 #[test]
+#[should_panic(expected = "a delete has counted a key that was gone")]
 fn a_delete_does_not_count_a_deleted_key_although_the_first_answers_are_lost() {
     let count = |are_answers_lost: bool| {
         let mut scene = Scene::in_mode(Options::calm(1, 3), "");

@@ -1,6 +1,7 @@
 //! Checks the closing line and the exit status of a tier, which `tests/tools/tally.py` makes of what its steps print.
 
 use super::root;
+use std::path::Path;
 use std::process::Command;
 
 /// Runs one step as a tier. Returns whether that passes, and its last line.
@@ -20,6 +21,7 @@ fn each_runner_is_counted_and_a_skip_fails_only_where_it_is_forbidden() {
     for printed in [
         "test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 0 filtered out; finished in 0.01s",
         "3 passed, 0 failed, 1 skipped",
+        "     Summary [   1.234s] 4 tests run: 4 passed (1 slow), 9 skipped\n1 of the passed tests skipped their work",
         "ℹ tests 4\nℹ pass 3\nℹ fail 0\nℹ cancelled 0\nℹ skipped 1\nℹ todo 0",
         " Test Files  2 passed (2)\n      Tests  3 passed | 1 skipped (4)",
     ] {
@@ -31,11 +33,22 @@ fn each_runner_is_counted_and_a_skip_fails_only_where_it_is_forbidden() {
 #[test]
 fn a_step_that_fails_is_counted_with_or_without_tests() {
     assert_eq!(tier(&[], "24 seeds, 2 failed; 78396 operations", 1), (false, "22 passed, 2 failed".into()));
+    let nextest = "     Summary [ 900.120s] 5 tests run: 2 passed, 2 failed, 1 timed out, 9 skipped";
+    assert_eq!(tier(&[], nextest, 100), (false, "2 passed, 3 failed".into()));
     assert_eq!(tier(&[], "error: could not compile", 1), (false, "0 passed, 1 failed".into()));
 }
 
 #[test]
-fn known_faults_are_counted_apart_and_fail_no_tier() {
-    let counted = tier(&["--no-skips"], "3 passed, 0 failed, 0 skipped, 2 known to fail", 0);
-    assert_eq!(counted, (true, "3 passed, 0 failed, 2 known to fail".into()));
+fn a_test_that_says_so_is_skipped_unless_it_fails() {
+    let report = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("junit-{}.xml", std::process::id()));
+    let tests = "<testsuite>
+        <testcase classname='s' name='a'><system-err>noise\n    12 ms</system-err></testcase>
+        <testcase classname='s' name='b'><system-err>    SKIPPED: no root</system-err></testcase>
+        <testcase classname='s' name='c'><failure/><system-err>    SKIPPED: no root</system-err></testcase>
+    </testsuite>";
+    std::fs::write(&report, tests).expect("the folder can be written");
+    let output = Command::new(root().join("tests/tools/figures.py")).arg(&report).output().expect("it runs");
+    std::fs::remove_file(report).expect("the file is ours");
+    let wanted = "s a\n    12 ms\ns b\n    SKIPPED: no root\n1 of the passed tests skipped their work\n";
+    assert_eq!(String::from_utf8_lossy(&output.stdout), wanted);
 }

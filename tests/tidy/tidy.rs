@@ -1,7 +1,6 @@
 //! House rules that a machine can check. Each message says what to do instead.
 
 mod error_texts;
-mod heavy_tests;
 mod known_faults;
 mod manual;
 mod structure;

@@ -170,6 +170,13 @@ for what in "$@"; do
       has chromium || apt chromium
       fc-list 2>/dev/null | grep -qi nanum || apt fontconfig fonts-nanum
       ;;
+    nextest)
+      # The machine's own will do, unless .config/nextest.toml asks for a newer one. conda-forge's build saves minutes.
+      if [ -x .tools/nextest/bin/cargo-nextest ] || cargo nextest show-config version >/dev/null 2>&1; then continue; fi
+      ! has micromamba || optional nextest cargo-nextest 'cargo-nextest>=0.9.132'
+      [ -x .tools/nextest/bin/cargo-nextest ] ||
+        CARGO_PROFILE_RELEASE_OPT_LEVEL=0 cargo install --locked --root .tools/nextest cargo-nextest --version 0.9.155
+      ;;
     wasm-pack)
       # Only for `make npm`. conda-forge's build saves minutes. Ours runs for seconds, so it is not optimized.
       [ -x .tools/cargo/bin/wasm-pack ] || ! has micromamba || optional wasm-pack wasm-pack 'wasm-pack>=0.14'

@@ -67,7 +67,10 @@ def run_shown(command: str) -> tuple[int, str]:
     if tally.VARIABLE not in os.environ:
         return subprocess.call(command, shell=True), ""
     lines = []
-    with subprocess.Popen(command, shell=True, stdout=subprocess.PIPE, text=True, errors="replace") as child:
+    # nextest reports on stderr.
+    with subprocess.Popen(
+        command, shell=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"
+    ) as child:
         for line in child.stdout or []:
             lines.append(line)
             say(line.removesuffix("\n"))

@@ -21,15 +21,19 @@ from pathlib import Path
 
 # Names the file to which steps report.
 VARIABLE = "KVORUM_TALLY"
-# The closing lines of the runners. Group names are the counts; `total` includes the failures.
+# The closing lines of the runners. Group names are the counts; `total` is those that passed and failed, and `idle` is
+# those among the passed that were skipped.
 SUMMARIES = [
     re.compile(pattern, re.MULTILINE)
     for pattern in [
         # cargo test
         r"^test result: \w+\. (?P<passed>\d+) passed; (?P<failed>\d+) failed; (?P<skipped>\d+) ignored",
-        # process_tests.py and others of our own
-        r"^(?P<passed>\d+) passed, (?P<failed>\d+) failed(?:, (?P<skipped>\d+) skipped)?"
-        r"(?:, (?P<known>\d+) known to fail)?$",
+        # nextest, whose "skipped" are the tests that a filter has left out
+        r"^ +Summary \[.*\] (?P<total>\d+)(?:/\d+)? tests? run: (?P<passed>\d+) passed",
+        # figures.py
+        r"^(?P<idle>\d+) of the passed tests skipped their work$",
+        # our own
+        r"^(?P<passed>\d+) passed, (?P<failed>\d+) failed(?:, (?P<skipped>\d+) skipped)?$",
         # soak
         r"^(?P<total>\d+) seeds, (?P<failed>\d+) failed;",
         # node:test
@@ -46,15 +50,17 @@ def counts_in(output: str) -> Counter[str]:
     for found in (found for summary in SUMMARIES for found in summary.finditer(output)):
         numbers = {word: int(number) for word, number in found.groupdict().items() if number}
         if "total" in numbers:
-            numbers["passed"] = numbers.pop("total") - numbers["failed"]
+            known, other = ("passed", "failed") if "passed" in numbers else ("failed", "passed")
+            numbers[other] = numbers.pop("total") - numbers[known]
+        if "idle" in numbers:
+            numbers = {"passed": -numbers["idle"], "skipped": numbers["idle"]}
         counts.update(numbers)
     return counts
 
 
 def line_of(counts: Counter[str]) -> str:
     skipped = f", {counts['skipped']} skipped" if counts["skipped"] else ""
-    known = f", {counts['known']} known to fail" if counts["known"] else ""
-    return f"{counts['passed']} passed, {counts['failed']} failed{skipped}{known}"
+    return f"{counts['passed']} passed, {counts['failed']} failed{skipped}"
 
 
 def report(step: str, counts: Counter[str], has_failed: bool) -> None:

@@ -10,25 +10,21 @@ fn a_backup_of_format_1_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(1, "backups/three-members"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_strings_by_format_2_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(2, "backups/three-members"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_format_2_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(2, "backups/collections"));
 }
 
-// Tier: long
 #[test]
 fn a_stream_of_format_2_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(2, "backups/collections-stream"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_format_2_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(2, "backups/collections"));
@@ -39,43 +35,36 @@ fn a_stream_of_format_2_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(2, "backups/collections-stream"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_format_3_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(3, "backups/ring-structures"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_format_3_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(3, "backups/ring-structures"));
 }
 
-// Tier: long
 #[test]
 fn a_stream_of_one_redis_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(3, "backups/redis-stream"));
 }
 
-// Tier: long
 #[test]
 fn a_stream_of_one_redis_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(3, "backups/redis-stream"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_format_3_with_users_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(3, "backups/collections"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_format_3_with_users_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(3, "backups/collections"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_format_4_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(4, "backups/ring-structures"));
@@ -86,25 +75,21 @@ fn a_backup_of_format_4_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(4, "backups/ring-structures"));
 }
 
-// Tier: quick
 #[test]
 fn a_stream_of_format_4_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(4, "backups/redis-stream"));
 }
 
-// Tier: long
 #[test]
 fn a_stream_of_format_4_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(4, "backups/redis-stream"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_format_4_with_users_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(4, "backups/collections"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_format_4_with_users_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(4, "backups/collections"));
@@ -115,7 +100,6 @@ fn a_backup_of_a_hash_ring_becomes_a_cluster_that_holds_all_of_it() {
     becomes_a_cluster(Folders::named(4, "backups/hash-ring"));
 }
 
-// Tier: long
 #[test]
 fn a_backup_of_a_hash_ring_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(4, "backups/hash-ring"));

@@ -14,7 +14,6 @@ macro_rules! released {
     ($($module:ident: $format:literal $name:literal,)*) => {
         pub const NAMED: &[(u32, &str)] = &[$(($format, $name)),*];
         $(mod $module {
-            // Tier: quick
             #[test]
             fn opens_whole_and_goes_on() {
                 super::opens_whole_and_goes_on(super::Folders::named($format, $name));
@@ -30,7 +29,7 @@ macro_rules! released {
 mod ci;
 mod long;
 
-// A few cheap ones of each format. The mark in the macro counts only in this file.
+// A few cheap ones of each format. The tier `quick` opens those of this file.
 released! {
     format_0_two_shards_killed: 0 "two-shards-killed",
     format_0_three_members: 0 "three-members",
@@ -69,7 +68,6 @@ fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 }
 
 /// Folders that somebody puts into `tests/data` are tested without a line above.
-// Tier: quick
 #[test]
 fn all_other_folders_open_whole_too() {
     let formats = entries(data_of(0).parent().unwrap())

@@ -1,6 +1,4 @@
 //! The admin port: it serves operators, and refuses web pages of strangers.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http::{Message, WebSocket, get, request};

@@ -249,7 +249,6 @@ fn kill_under_writes(mode: &str) {
     }
 }
 
-// Tier: long
 #[test]
 fn fifty_kills_under_writes_raise_no_alarm() {
     ["available", "strong"].into_iter().for_each(kill_under_writes);

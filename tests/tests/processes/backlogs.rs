@@ -3,8 +3,6 @@
 //!
 //! `backlog.mjs` and `backlog.py` in `tests/clients/queues` run the programs and check the jobs. `tests/tools/need.sh node queues`
 //! gets what they need. `KVORUM_BACKLOG_DIVISOR=20` makes all backlogs that much smaller.
-//!
-//! Tier: long
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::command_line::create_single_keyspace;

@@ -180,7 +180,6 @@ fn hints_of(node: &Node) -> Vec<u8> {
     (0..count).flat_map(page).collect()
 }
 
-// Tier: quick
 #[test]
 fn a_backup_does_without_one_member_but_not_without_two() {
     let mut old = Cluster::start(4, &FLAGS);

@@ -1,6 +1,4 @@
 //! Bad input: malformed and oversized commands, garbage on the peer port, nodes of another cluster.
-//!
-//! Tier: quick
 
 use kvorum_core::base::MemberId;
 use kvorum_core::message::{ControlMessage, Frame, Hello, Introduction, PeerMessage, Protocols};
@@ -161,7 +159,6 @@ fn a_key_or_value_beyond_its_limit_is_refused_and_the_connection_goes_on() {
     assert_eq!(client.ask(&["STRLEN", "big"]).unwrap(), Reply::Integer(16 << 20));
 }
 
-// Tier: ci
 #[test]
 fn a_client_that_never_reads_costs_bounded_memory_and_nobody_else() {
     let cluster = Cluster::start(1, &[]);

@@ -98,7 +98,6 @@ fn reshard(node: &Node, shards: &str) -> String {
     complaint(&done)
 }
 
-// Tier: long
 #[test]
 fn a_member_goes_to_four_shards_and_back_whole_although_the_command_is_killed() {
     const KEYS: usize = 12_000;

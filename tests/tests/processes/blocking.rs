@@ -1,6 +1,4 @@
 //! `BLPOP` and its kin: who is woken, and how a wait ends.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::{blocked, client, converse, next, shown, wait_blocked};

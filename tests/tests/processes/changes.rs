@@ -98,7 +98,6 @@ fn a_cache_that_is_created_later_tells_what_it_evicts() {
     expect(&mut listener, &["[pmessage __keyevent@*:e*ed __keyevent@2__:evicted 1]"]);
 }
 
-// Tier: long
 #[test]
 fn commands_have_the_events_of_redis_7_4() {
     let Some(redis_server) = optional_program("redis-7.4", "redis-server") else { return };

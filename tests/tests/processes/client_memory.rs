@@ -115,7 +115,6 @@ fn answers_far_beyond_the_budget_reach_a_client_that_reads() {
     wait_all_given_back(node);
 }
 
-// Tier: long
 #[test]
 fn reads_of_a_transaction_beyond_512_mib_are_refused_and_its_writes_are_done() {
     let cluster = Cluster::start(1, &["--memory", "64M"]);
@@ -165,7 +164,6 @@ fn two_hundred_clients_that_stop_reading_or_sending_do_not_fill_the_memory() {
     serve_a_crowd(&Cluster::start(1, &["--memory", "64M", "--shards", "4"]), 200, &reads_and_uploads());
 }
 
-// Tier: long
 #[test]
 fn many_clients_with_large_transactions_and_scripts_do_not_fill_the_memory() {
     let queued = [upload("q", MIB), value(0, MIB), b"\r\n".into()].concat();
@@ -183,7 +181,6 @@ fn many_clients_with_large_transactions_and_scripts_do_not_fill_the_memory() {
     );
 }
 
-// Tier: long
 #[test]
 fn many_clients_with_writes_that_return_large_values_do_not_fill_the_memory() {
     let cluster = Cluster::start(1, &["--memory", "64M"]);
@@ -201,7 +198,6 @@ fn many_clients_with_writes_that_return_large_values_do_not_fill_the_memory() {
 }
 
 /// The good client's messages share the links between the nodes with the large values.
-// Tier: long
 #[test]
 fn many_rude_clients_do_not_fill_the_memory_of_a_cluster() {
     // The good client's reads queue behind large values between the nodes, for as long as the machine takes.
@@ -233,7 +229,6 @@ fn a_client_that_stalls_beyond_the_budget_is_cut_off_and_no_other() {
 }
 
 /// Races the 5 seconds after which a client that moves no byte is cut off.
-// Tier: long
 #[test]
 fn clients_that_are_slow_or_wait_for_the_budget_are_not_cut_off_on_a_quiet_machine() {
     let cluster = Cluster::start(1, &["--memory", "8M"]);
@@ -425,7 +420,6 @@ fn a_page_of_a_scan_can_end_within_a_partition() {
     assert_eq!(keys, (0..20).map(|number| format!("{{one}}{number:02}").into_bytes()).collect::<Vec<_>>());
 }
 
-// Tier: long
 #[test]
 fn texts_of_eval_do_not_stay_in_memory() {
     let cluster = Cluster::start(1, &["--memory", "16M"]);

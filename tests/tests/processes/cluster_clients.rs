@@ -1,8 +1,6 @@
 //! Stock clients of Redis Cluster, which are given only the address of one node.
 //!
 //! `tests/tools/need.sh node php queues valkey-9` gets them.
-//!
-//! Tier: long
 
 use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::cluster_port::{STRONG_MODE, add_cluster_port, cluster_address};

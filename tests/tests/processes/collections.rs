@@ -26,7 +26,6 @@ fn random_commands_get_the_answers_of_redis_7_0() {
     compare_with("redis-server", short_or_long("1..3", "1..8"));
 }
 
-// Tier: long
 #[test]
 fn random_commands_get_the_answers_of_redis_7_4() {
     let Some(redis_server) = optional_program("redis-7.4", "redis-server") else { return };
@@ -59,7 +58,6 @@ fn fill(client: &mut Client, command: &str, key: &str, count: usize, bytes: usiz
     }
 }
 
-// Tier: quick
 #[test]
 fn commands_on_keys_know_the_types() {
     let cluster = Cluster::start(4, &[]);
@@ -173,7 +171,6 @@ fn large_collections_survive_kills_and_move_to_a_new_member() {
 }
 
 /// Each pop is a step with its elements as the answer, so owners that fall behind get as many bytes again as the list has.
-// Tier: long
 #[test]
 fn a_list_that_has_filled_the_disks_can_be_emptied() {
     let cluster = Cluster::start(3, &["--disk-max", "32M"]);
@@ -194,7 +191,6 @@ fn a_list_that_has_filled_the_disks_can_be_emptied() {
     until_true(PATIENCE, "there is room again", || push(&mut client).integer().is_some());
 }
 
-// Tier: long
 #[test]
 fn newer_commands_get_the_answers_of_redis_8_and_valkey_9() {
     for (name, program) in [("redis-8.8", "redis-server"), ("valkey-9", "valkey-server")] {
@@ -205,7 +201,6 @@ fn newer_commands_get_the_answers_of_redis_8_and_valkey_9() {
     }
 }
 
-// Tier: long
 #[test]
 fn valkey_benchmark_runs_all_its_tests_in_redis_mode() {
     let Some(benchmark) = optional_program("valkey-9", "valkey-benchmark") else { return };

@@ -1,6 +1,4 @@
 //! Answers to Redis commands that client libraries and tools depend on.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::{info, line_of};

@@ -1,6 +1,4 @@
 //! How one node lists, limits and ends its connections.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::PATIENCE;

@@ -1,7 +1,5 @@
 //! Stock clients with their defaults, while one node is cut off from the others for a minute: what they are told of
 //! their writes is true, and they can write again soon after.
-//!
-//! Tier: long
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::load::NOT_DONE;

@@ -125,7 +125,6 @@ fn the_strong_demo_serves_a_cluster_client_at_the_port_that_it_names() {
     assert!(complaint(&output).contains("the other --mode"), "{output:?}");
 }
 
-// Tier: long
 #[test]
 fn the_server_from_npm_runs_the_demo_and_bullmq_works_through_a_kill() {
     let (folder, port) = (TempDir::new().unwrap(), three_addresses()[0].port().to_string());

@@ -189,7 +189,6 @@ fn a_pod_pauses_before_it_stops_where_kubernetes_can_do_that() {
     }
 }
 
-// Tier: long
 #[test]
 fn the_chart_is_installed_upgraded_and_a_dependency_on_a_real_api_server() {
     let mut path = std::env::var("PATH").unwrap();

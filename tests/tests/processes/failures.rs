@@ -109,7 +109,6 @@ fn rounds(count: usize, fault: Fault) {
     say(format!("median of {}: longest gap {gap} ms, slowest request {slowest} ms", outcomes.len()));
 }
 
-// Tier: long
 #[test]
 fn three_nodes_lose_nothing_whichever_is_killed_on_a_quiet_machine() {
     rounds(3, Fault::Kill);
@@ -125,7 +124,6 @@ fn of_five_nodes_fallbacks_hold_hints_for_a_killed_one_and_hand_them_over_on_a_q
     rounds(5, Fault::Kill);
 }
 
-// Tier: long
 #[test]
 fn of_five_nodes_fallbacks_hold_hints_for_a_stalled_one_and_hand_them_over_on_a_quiet_machine() {
     rounds(5, Fault::Stop);

@@ -91,7 +91,6 @@ fn backups_and_exports_keep_the_ends_of_fields() {
     assert!(contents(&mut client(&new[0], "1")) == expected);
 }
 
-// Tier: long
 #[test]
 fn the_import_copies_and_verifies_the_ends_of_fields() {
     let Some(program) = optional_program("redis-7.4", "redis-server") else { return };

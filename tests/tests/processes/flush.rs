@@ -109,7 +109,6 @@ fn flush_in_every_way(node_count: usize) {
     );
 }
 
-// Tier: quick
 #[test]
 fn a_node_alone_flushes_in_one_step() {
     flush_in_every_way(1);
@@ -235,7 +234,6 @@ fn assert_one_generation(node: &Node) {
     converse(&mut client, "DBSIZE => 10001");
 }
 
-// Tier: long
 #[test]
 fn copies_backups_and_restarts_beside_flushes_have_one_generation() {
     let mut cluster = Cluster::start(2, REDIS);

@@ -199,7 +199,6 @@ fn a_strong_keyspace_of_kvorum_is_followed() {
     converse(&mut client(&new[0], "1"), "LRANGE b 0 -1 => [1 2]");
 }
 
-// Tier: long
 #[test]
 fn fields_that_expire_during_the_verification_are_no_differences() {
     let Some(program) = optional_program("redis-7.4", "redis-server") else { return };
@@ -217,7 +216,6 @@ fn fields_that_expire_during_the_verification_are_no_differences() {
     import(&redis.url(), &cluster[0], &["--keyspace", "1", "--verify"], 1, &["\"text\"", "\"some\""]);
 }
 
-// Tier: long
 #[test]
 fn the_first_expiring_field_and_more_changes_than_fit_the_backlog_arrive() {
     let Some(program) = optional_program("redis-7.4", "redis-server") else { return };

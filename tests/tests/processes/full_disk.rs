@@ -181,7 +181,6 @@ fn folder_bytes(folder: &Path) -> u64 {
     std::fs::read_dir(folder).unwrap().filter_map(bytes).sum()
 }
 
-// Tier: long
 #[test]
 fn three_nodes_stay_within_disk_max_and_are_emptied_in_a_strong_keyspace() {
     let mut cluster = Cluster::start(3, &["--partitions", "64", "--disk-max", "8M", "--shards", "2"]);
@@ -216,7 +215,6 @@ fn cluster_on(mount: fn(&Path, u64) -> Option<Mount>, mib: u64) -> Option<(Clust
     Some((cluster, mounts))
 }
 
-// Tier: long
 #[test]
 fn three_nodes_fill_their_tmpfs_restart_and_are_emptied() {
     let Some((mut cluster, _mounts)) = cluster_on(Mount::tmpfs, short_or_long(12, 48)) else {
@@ -236,7 +234,6 @@ fn three_nodes_fill_their_ext4_restart_and_are_emptied() {
     restart_and_empty(&mut cluster, "0", 4_000, filled);
 }
 
-// Tier: long
 #[test]
 fn keys_that_expire_make_room_although_the_owners_filled_up_one_after_the_other() {
     let mut cluster = Cluster::empty();
@@ -537,7 +534,6 @@ fn a_pop_that_two_small_disks_cannot_store_is_refused_and_blocks_nothing() {
     }
 }
 
-// Tier: long
 #[test]
 fn an_owner_that_has_no_room_for_a_value_is_named_in_a_problem() {
     let mut cluster = Cluster::empty();

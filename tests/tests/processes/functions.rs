@@ -45,7 +45,6 @@ fn epoch(cluster: &Cluster) -> u64 {
     cluster.status().unwrap().epoch
 }
 
-// Tier: quick
 #[test]
 fn a_library_runs_at_once_on_all_nodes_and_outlives_a_flush_and_a_restart() {
     let mut cluster = start(3, &[]);
@@ -75,7 +74,6 @@ fn a_library_runs_at_once_on_all_nodes_and_outlives_a_flush_and_a_restart() {
     converse(&mut client(&cluster[2], "1"), "FCALL keyless 0 => -ERR\nFUNCTION LIST => []");
 }
 
-// Tier: long
 #[test]
 fn functions_get_the_answers_of_redis_7_4() {
     let Some(redis_server) = optional_program("redis-7.4", "redis-server") else { return };

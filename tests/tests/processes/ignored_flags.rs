@@ -37,7 +37,6 @@ fn expect(node: &mut Node, flags: &str, expected: &[(&str, &str)]) {
     }
 }
 
-// Tier: quick
 #[test]
 fn a_restart_warns_of_each_founding_flag_that_differs() {
     let mut cluster = Cluster::empty();

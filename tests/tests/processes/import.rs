@@ -1,6 +1,4 @@
 //! `kvorum import` with files as people, Windows and spreadsheets save them.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::{Node, binary, complaint, free_address, kvorum};

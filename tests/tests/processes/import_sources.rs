@@ -196,7 +196,6 @@ fn a_database_is_not_compared_with_itself_by_any_address() {
     import(&format!("redis://{}/1", other.listen), node, &["--verify"], 0, &["equal: 1 key"]);
 }
 
-// Tier: long
 #[test]
 fn entries_that_xnack_has_released_can_be_claimed_at_once_and_are_verified() {
     let Some(program) = optional_program("redis-8.8", "redis-server") else { return };
@@ -240,7 +239,6 @@ fn entries_that_xnack_has_released_can_be_claimed_at_once_and_are_verified() {
     }
 }
 
-// Tier: long
 #[test]
 fn kvrocks_is_a_source() {
     let Some(program) = optional_program("kvrocks-2", "kvrocks") else { return };
@@ -267,7 +265,6 @@ fn kvrocks_is_a_source() {
     );
 }
 
-// Tier: long
 #[test]
 fn a_numbered_database_comes_from_all_masters_of_valkey() {
     let Some(program) = optional_program("valkey-9", "valkey-server") else { return };

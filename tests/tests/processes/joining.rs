@@ -103,7 +103,6 @@ fn a_cluster_takes_writes_while_it_grows_from_one_node_to_three_on_a_quiet_machi
     assert!(outcome.longest_gap() < Duration::from_secs(3), "{}", outcome.line());
 }
 
-// Tier: long
 #[test]
 fn a_joiner_that_is_killed_in_the_midst_of_it_goes_on_when_it_is_back() {
     let mut cluster = Cluster::start(3, &[]);

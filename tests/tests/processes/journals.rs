@@ -249,7 +249,6 @@ fn assert_transfers_add_up(cluster: &mut Cluster, disturb: impl FnOnce(&mut Clus
     assert!(sum == 0 && count >= newest.load(Relaxed));
 }
 
-// Tier: long
 #[test]
 fn transfers_by_script_add_up_in_every_reading_and_in_a_backup_while_nodes_fail_come_and_go() {
     let mut cluster = Cluster::start(3, &[]);

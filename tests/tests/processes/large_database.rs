@@ -55,7 +55,6 @@ fn an_absence_costs_no_copy_while_the_disks_have_room_for_the_steps() {
     assert_eq!(cluster[2].metric("kvorum_journal_copies_total"), 0.0);
 }
 
-// Tier: long
 #[test]
 fn a_node_whose_disk_is_half_full_is_refilled() {
     let cluster = return_after_writes("100M", 44, 44);

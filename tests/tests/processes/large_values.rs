@@ -8,7 +8,6 @@ use std::net::SocketAddr;
 
 /// A value must reach its owners within its time-out, which has 100 ms for each MiB. Else it is sent again, and waits
 /// behind itself.
-// Tier: long
 #[test]
 fn clients_that_write_large_values_at_once_do_not_fill_the_memory_on_a_quiet_machine() {
     let cluster = Cluster::start(3, &["--memory", "256M"]);

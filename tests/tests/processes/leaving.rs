@@ -32,7 +32,6 @@ fn expect_left(cluster: &mut Cluster, index: usize) {
     assert!(refused.status.code() == Some(1) && complaint(&refused).contains("has left this cluster"));
 }
 
-// Tier: long
 #[test]
 fn three_nodes_become_six_and_three_again_under_load_and_nothing_is_lost() {
     let flags = ["--partitions", "128"];

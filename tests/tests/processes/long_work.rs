@@ -109,7 +109,6 @@ fn assert_endless_script_ends(cluster: &Cluster, script_node: usize, writer_node
     converse(&mut writer, "GET count => 1");
 }
 
-// Tier: long
 #[test]
 fn an_endless_script_holds_the_writes_of_its_database_until_the_default_budget_is_used_up() {
     let cluster = Cluster::empty().start_with(3, &["--mode", "redis"], |node| node.request_time_ms = None);
@@ -243,7 +242,6 @@ fn a_crash_or_a_backup_in_the_middle_of_a_large_step_finds_all_of_it_or_nothing(
     }
 }
 
-// Tier: long
 #[test]
 fn a_write_that_waits_too_long_behind_scripts_is_told_why() {
     // The write is given up after six times this, which must be within the client's patience.

@@ -132,7 +132,6 @@ fn a_damaged_node_is_refilled_although_no_member_reaches_the_admin_port_of_anoth
     });
 }
 
-// Tier: long
 #[test]
 fn the_others_go_on_without_a_node_that_is_away_for_long_and_refill_it() {
     let mut cluster = Cluster::start(4, &["--away-max", "4s"]);

@@ -1,6 +1,4 @@
 //! What the admin port of one node tells about its requests: metrics and events.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http::{self, Message, WebSocket};

@@ -131,13 +131,11 @@ fn grow_and_shrink(mode: &'static str) {
     ring.cut_zone(0..key_count);
 }
 
-// Tier: long
 #[test]
 fn an_available_ring_of_a_gigabyte_grows_and_shrinks_while_zones_are_cut_off() {
     grow_and_shrink("available");
 }
 
-// Tier: long
 #[test]
 fn a_strong_ring_of_a_gigabyte_grows_and_shrinks_while_zones_are_cut_off() {
     grow_and_shrink("strong");
@@ -201,20 +199,17 @@ fn force_removal(mode: &str) {
     assert_written(&cluster[3], 0..key_count, 0);
 }
 
-// Tier: long
 #[test]
 fn a_removal_from_an_available_ring_that_does_not_fit_waits_until_a_node_joins() {
     force_removal("available");
 }
 
-// Tier: long
 #[test]
 fn a_removal_from_a_strong_ring_that_does_not_fit_waits_until_a_node_joins() {
     force_removal("strong");
 }
 
 /// 200 MB of data fit disks of 400 MB, as they do while all members are up.
-// Tier: long
 #[test]
 fn steps_that_are_kept_for_a_dead_member_give_way_to_writes() {
     let mut cluster = Cluster::start(3, &["--mode", "redis", "--partitions", "64", "--disk-max", "400M"]);

@@ -1,8 +1,6 @@
 //! The whole move from Redis 7.4 to three nodes: BullMQ and a cache of a million keys run during `--follow`, and the workers then finish
 //! every job on Kvorum. It prints how long the writers wait. `KVORUM_MOVE_KEYS` sets another size.
 //! From one Redis, the keys also go back to another one.
-//!
-//! Tier: long
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::import::{Follower, move_out};

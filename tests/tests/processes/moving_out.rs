@@ -59,7 +59,6 @@ fn groups_go_back_with_the_pending_entries_that_were_trimmed_or_deleted() {
     );
 }
 
-// Tier: long
 #[test]
 fn fields_go_back_with_their_expiry() {
     let Some(program) = optional_program("redis-7.4", "redis-server") else { return };

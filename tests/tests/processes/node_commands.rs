@@ -16,7 +16,6 @@ fn exec(client: &mut Client, commands: &str) -> String {
     shown(&pipeline(client, &lines).pop().unwrap())
 }
 
-// Tier: quick
 #[test]
 fn a_transaction_takes_harmless_commands() {
     let cluster = Cluster::start(1, &REDIS_MODE);

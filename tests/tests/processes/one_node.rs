@@ -1,6 +1,4 @@
 //! A single node: its data, its flags, its end.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::load::{Load, Plan};
@@ -34,7 +32,6 @@ fn what_two_shards_acknowledged_is_there_after_kill_9() {
 }
 
 /// The node gives its requests two seconds to end, and must not take much longer.
-// Tier: ci
 #[test]
 fn a_node_told_to_end_ends_in_order_and_keeps_everything_on_a_quiet_machine() {
     let mut cluster = Cluster::start(1, &[]);

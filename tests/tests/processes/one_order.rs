@@ -178,7 +178,6 @@ fn assert_one_order_in_cluster(node_count: usize, flags: &[&str], scope: Scope) 
     assert_one_order(&cluster.nodes.iter().map(|node| node.listen).collect::<Vec<_>>(), scope);
 }
 
-// Tier: quick
 #[test]
 fn three_nodes_answer_in_one_order() {
     assert_one_order_in_cluster(3, &REDIS_MODE, Scope::Database);

@@ -103,7 +103,6 @@ fn the_counts_follow_members_that_stall_die_return_and_join() {
 }
 
 /// Node 1 has room for the counts of about 15,000 names.
-// Tier: long
 #[test]
 fn channels_that_come_and_go_leave_no_memory_behind_and_never_count_as_none() {
     let mut cluster = Cluster::start(1, &FLAGS);

@@ -1,6 +1,4 @@
 //! What one node tells its operator: its addresses, mistakes in flags and arguments, and damage.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::http;
@@ -117,7 +115,6 @@ fn mistakes_of_operators_get_one_clear_line() {
     assert!(status == 2 && said.contains("belongs to node n1: start it with --name n1"), "{said}");
 }
 
-// Tier: ci
 #[test]
 fn a_node_that_waits_for_another_says_so_and_why() {
     let cluster = Cluster::lone(&[]);

@@ -132,7 +132,6 @@ fn assert_kept(node: &Node, [rewritten_count, key_count]: [u64; 2], acked_count:
     assert_eq!(found, Reply::Integer(acked_count as i64), "acknowledged writes are lost");
 }
 
-// Tier: long
 #[test]
 fn a_large_database_is_grown_restarted_repaired_moved_saved_and_flushed_while_it_serves() {
     let megabytes =

@@ -2,8 +2,6 @@
 //!
 //! `tests/clients/queues/run.py` runs the programs, asks for the kills and checks the jobs.
 //! `tests/tools/need.sh node queues` gets what it needs.
-//!
-//! Tier: long
 
 use kvorum_tests::cluster::{Cluster, Status};
 use kvorum_tests::command_line::create_single_keyspace;

@@ -1,8 +1,6 @@
 //! Runs each recipe of `docs/develop/clients.md` as it stands there, on three hosts with the names and ports of that page.
 //!
 //! `tests/tools/need.sh node queues` gets the clients.
-//!
-//! Tier: long
 
 use kvorum_tests::network::switch::{Host, hosts};
 use kvorum_tests::network::{Network, in_own_network};

@@ -299,7 +299,6 @@ fn a_server_that_has_not_loaded_its_files_is_refused() {
     }
 }
 
-// Tier: long
 #[test]
 fn a_recipe_names_the_servers_that_read_a_file() {
     let cluster = Cluster::start(1, &REDIS_MODE);

@@ -1,7 +1,5 @@
 //! Upgrades from the real server of a released commit. `make test-long` builds two of them. The last release
 //! works beside this build, which `rolling` tests. The one before it does not, so its cluster splits.
-//!
-//! Tier: long
 
 mod channel;
 mod commands;

@@ -1,6 +1,4 @@
 //! The exact replies of one node to commands in database 0.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::resp::Client;
@@ -81,7 +79,6 @@ fn what_is_too_large_is_refused_and_the_next_command_served() {
     assert_eq!(client.receive_text(), "+OK");
 }
 
-// Tier: ci
 #[test]
 fn a_pipeline_is_answered_in_order_and_reads_its_own_writes() {
     for shards in ["1", "2"] {

@@ -36,7 +36,6 @@ fn stream_of(flags: &[&str]) -> Vec<u8> {
     output.stdout
 }
 
-// Tier: long
 #[test]
 fn a_backup_under_load_goes_through_a_pipe_into_five_nodes_of_which_none_could_hold_it() {
     const VALUE_COUNT: u64 = 800;

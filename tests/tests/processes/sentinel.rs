@@ -296,7 +296,6 @@ fn a_node_of_a_sharded_cluster_names_another_while_its_clock_is_off() {
     wait_until_they_name(&cluster, &[(0, 0)]);
 }
 
-// Tier: long
 #[test]
 fn a_released_node_whose_clock_is_off_is_not_named_although_it_says_that_it_serves() {
     let Some(former) = std::env::var_os("KVORUM_FORMER_BIN") else {

@@ -1,6 +1,4 @@
 //! Settings from flags, from the environment and from a file.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::node::binary;

@@ -157,7 +157,6 @@ fn the_check_adds_up_each_cause_and_misses_no_member() {
     assert_says(&shard(&cluster[0], "0 --yes", 1), &["n3 does not answer", "1 finding;"]);
 }
 
-// Tier: quick
 #[test]
 fn a_rehearsal_refuses_on_each_node_until_it_is_cancelled() {
     let cluster = Cluster::start(2, &REDIS_MODE);
@@ -182,7 +181,6 @@ fn a_rehearsal_refuses_on_each_node_until_it_is_cancelled() {
     assert!(status(&cluster[0])["sharding"].is_null());
 }
 
-// Tier: quick
 #[test]
 fn an_empty_database_is_sharded_for_good() {
     let mut cluster = Cluster::lone(&["--mode", "strong", "--single"]);
@@ -299,7 +297,6 @@ fn a_copy_without_room_stops_and_has_two_exits() {
     wait_no_problems(node);
 }
 
-// Tier: long
 #[test]
 fn the_copy_ends_beside_clients_that_write_as_fast_as_they_can() {
     const WRITER_COUNT: u64 = 4;

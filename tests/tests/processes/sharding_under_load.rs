@@ -3,8 +3,6 @@
 //! A Redis 7.4 gets the same commands. Each answer must be the one that it gives, and at the end both must have the same keys. So an
 //! error, a lost write and a doubled one all fail. `KVORUM_SHARD_MB` sets the size of the large run, and `KVORUM_TESTS=long` makes
 //! it 2 GB. The tests print the longest wait of a client.
-//!
-//! Tier: long
 
 use kvorum_core::base::Random;
 use kvorum_tests::cluster::{Cluster, Status};

@@ -1,6 +1,4 @@
 //! Commands that share a step or a round of reads do not share their time or their random numbers.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::{Cluster, REDIS_MODE};
 use kvorum_tests::conversation::{converse, pipeline, send};
@@ -88,7 +86,6 @@ fn each_command_draws_its_own_random_numbers() {
     }
 }
 
-// Tier: ci
 #[test]
 fn watches_of_a_deleted_key_share_steps() {
     let cluster = Cluster::start(3, &REDIS_MODE);

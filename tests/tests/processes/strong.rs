@@ -1,6 +1,4 @@
 //! The strong keyspace on three nodes: counters, locks, transactions and scripts, also while nodes die and stand still.
-//!
-//! Tier: quick
 
 use kvorum_core::base::Micros;
 use kvorum_core::sim::{Act, Call, Order, order_of};
@@ -177,7 +175,6 @@ fn nothing_is_counted_twice_or_lost_while_nodes_die_and_stand_still() {
     });
 }
 
-// Tier: long
 #[test]
 fn nothing_is_counted_twice_or_lost_while_two_of_five_nodes_are_cut_off() {
     in_own_network(

@@ -1,6 +1,4 @@
 //! Users: their rights at both ports, and how the cluster keeps them.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::{ask, play};
@@ -131,7 +129,6 @@ fn a_change_with_a_mistake_changes_nothing_and_a_listed_user_can_be_made_again()
     assert!(bob.receive().unwrap().error().starts_with("WRONGPASS"));
 }
 
-// Tier: ci
 #[test]
 fn all_nodes_have_the_same_users_through_races_crashes_and_joins() {
     let mut cluster = Cluster::start(3, FLAGS);

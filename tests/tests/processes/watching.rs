@@ -1,6 +1,4 @@
 //! What operators see and change while a node runs: slow commands, clients, settings.
-//!
-//! Tier: quick
 
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::{ask, play};

@@ -91,7 +91,6 @@ fn the_lead_zone_makes_the_steps_of_all_databases_also_after_its_return() {
 }
 
 /// The layouts of `docs/operate/zones.md` that have two sites.
-// Tier: long
 #[test]
 fn two_sites_outlive_the_smaller_one_only_if_the_larger_has_two_zones() {
     let mut cluster = start_in(&["east", "west", "east", "west"], &[]);
@@ -120,7 +119,6 @@ fn two_sites_outlive_the_smaller_one_only_if_the_larger_has_two_zones() {
     expect(&cluster[2], &Reply::bulk("without the west"));
 }
 
-// Tier: long
 #[test]
 fn twelve_nodes_lose_each_zone_and_still_change_their_users_and_remove_the_dead() {
     let mut cluster = start(1, &["--zone", "z0"]);

@@ -1,6 +1,4 @@
 //! Cases that repeat one of the other tier, with another dead member or another format.
-//!
-//! Tier: long
 
 use super::{Folders, serves_without};
 

@@ -1,6 +1,4 @@
 //! Folders that are costly to check, or that repeat a state of another format.
-//!
-//! Tier: long
 
 use super::{Folders, opens_whole_after_starts_that_were_killed, opens_whole_and_goes_on};
 

@@ -1,7 +1,5 @@
 //! The upgrade of a cluster of the last release that is still at peer protocol 5, because a member of the
 //! release before it is down in the middle of a move.
-//!
-//! Tier: long
 
 use super::writers::{AVAILABLE, STRONG, Writers, connect};
 use super::{FORMER, OLDER, assert_nothing_lost, released, start_released, start_upgraded, wait_status_line};

@@ -1,6 +1,4 @@
 //! The upgrade from the last release, one node at a time, and the gate at its end.
-//!
-//! Tier: long
 
 use super::channel::Channel;
 use super::commands::{self, is_upgraded};
