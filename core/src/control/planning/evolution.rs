@@ -231,7 +231,7 @@ impl Requests<'_> {
     }
     /// Whether this request would change anything now.
     fn is_admissible(&self, topology: &Topology, request: &JoinRequest) -> bool {
-        let inherits_raise = self.inheritance.is_some_and(|it| it.protocol > topology.protocol);
+        let inherits_raise = self.inheritance.is_some_and(|it| it.topology.protocol > topology.protocol);
         match topology.member_named(&request.name) {
             // Nobody knows whether a new folder's node speaks that protocol.
             member if inherits_raise && member.is_none_or(|member| member.store != request.store) => false,

@@ -5,44 +5,32 @@
 //! serves no data until they are decided.
 
 use super::sharding::after_recovery;
-use crate::base::Reader;
-use crate::control::consensus::decided::ancestry;
-use crate::ring::{Ancestry, Keyspace, Libraries, Settings, Sharding, Topology};
-use alloc::{sync::Arc, vec::Vec};
+use crate::control::consensus::decided::{ancestry, decoded};
+use crate::ring::{Ancestry, Topology};
 
-/// The settings of the last topology that this node had in its former lineage.
+/// The last topology that this node had in its former lineage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Inheritance {
     pub ancestry: Ancestry,
-    pub keyspaces: Vec<Keyspace>,
-    pub users: Vec<u8>,
-    /// See [`Topology::single`].
-    pub single: u16,
-    /// See [`Topology::spread`].
-    pub spread: u16,
-    pub sharding: Option<Sharding>,
-    pub settings: Settings,
-    pub libraries: Arc<Libraries>,
-    /// The founder may have missed a raise, on which these settings and this node's journals rely.
-    pub protocol: u16,
+    pub topology: Topology,
+}
+
+/// Gives a recovered cluster the keyspaces, users, settings and libraries of its former lineage. It takes the protocol too,
+/// because the founder may have missed a raise, on which these settings and the journals of a kept member rely.
+pub(crate) fn inherit(next: &mut Topology, former: &Topology) {
+    next.protocol = next.protocol.max(former.protocol);
+    (next.single, next.spread, next.sharding) =
+        (former.single, former.spread, after_recovery(former.sharding));
+    next.keyspaces.clone_from(&former.keyspaces);
+    next.users.clone_from(&former.users);
+    next.settings.clone_from(&former.settings);
+    next.libraries.clone_from(&former.libraries);
 }
 
 impl Inheritance {
     /// From the bytes of that topology.
     pub fn read(bytes: &[u8]) -> Option<Inheritance> {
-        let topology = Topology::decode(&mut Reader::new(bytes)).ok()?;
-        let ancestry = ancestry(&topology, bytes);
-        Some(Inheritance {
-            ancestry,
-            keyspaces: topology.keyspaces,
-            users: topology.users,
-            single: topology.single,
-            spread: topology.spread,
-            sharding: after_recovery(topology.sharding),
-            settings: topology.settings,
-            libraries: topology.libraries,
-            protocol: topology.protocol,
-        })
+        decoded(bytes).map(|topology| Inheritance { ancestry: ancestry(&topology, bytes), topology })
     }
     /// Whether the cluster still lacks them. Once its partitions serve, it has settings of its own.
     pub fn is_open(&self, topology: &Topology) -> bool {

@@ -115,15 +115,10 @@ impl KeyspaceRequest {
             passing => departure::voters_obstacle(view, is_down).or(passing).map_or(Ok(()), Err),
         }
     }
-    /// Decides what a topology has no fields for, if `next` has the rest.
-    pub fn extend(&self, next: &mut Topology) {
-        if next.keyspace(self.keyspace.id) == Some(&self.keyspace) {
-            next.single |= u16::from(self.is_new && self.is_single) << (self.keyspace.id.0 & 15);
-            next.settings.set_limits(self.keyspace.id, self.limits);
-        }
-    }
     /// Decides it.
     pub fn apply(&self, topology: &mut Topology) {
+        topology.single |= u16::from(self.is_new && self.is_single) << (self.keyspace.id.0 & 15);
+        topology.settings.set_limits(self.keyspace.id, self.limits);
         let keyspaces = &mut topology.keyspaces;
         match keyspaces.iter_mut().find(|known| known.id == self.keyspace.id) {
             Some(known) => known.clone_from(&self.keyspace),

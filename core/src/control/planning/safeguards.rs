@@ -5,6 +5,7 @@
 //! strong keys are then refused, and an owner that still has an old copy keeps it. Accepting the loss merges such copies as they are.
 
 use super::evolution::{Requests, lose_data, partitions};
+use super::inheritance::inherit;
 use super::protocol_gate::PROTOCOL;
 use super::reports::Subject;
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId};
@@ -72,18 +73,8 @@ fn has_other_voter(topology: &Topology, member: MemberId) -> bool {
 /// `is_accepted`: an operator accepts the loss of data with this decision.
 pub(super) fn decide(next: &mut Topology, topology: &Topology, requests: &Requests<'_>, is_accepted: bool) {
     next.protocol = next.protocol.max(PROTOCOL);
-    // A node has one request for each keyspace.
-    for request in requests.keyspaces.iter().filter(|it| requests.can_alter_keyspace(topology, it)) {
-        request.extend(next);
-    }
     if let Some(inheritance) = requests.inheritance {
-        next.protocol = next.protocol.max(inheritance.protocol);
-        next.single = inheritance.single;
-        (next.spread, next.sharding) = (inheritance.spread, inheritance.sharding);
-        next.settings.clone_from(&inheritance.settings);
-        next.libraries.clone_from(&inheritance.libraries);
-        next.keyspaces.clone_from(&inheritance.keyspaces);
-        next.users.clone_from(&inheritance.users);
+        inherit(next, &inheritance.topology);
         (next.recovered_epoch, next.recovered_hash) = (inheritance.ancestry.epoch, inheritance.ancestry.hash);
         next.merging.clone().into_iter().for_each(|id| renew(next, id));
     }

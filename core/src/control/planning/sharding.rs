@@ -177,7 +177,7 @@ pub(super) fn decide(
 
 /// What a recovered cluster keeps of the sharding that its founder knew of. The copier is gone, and the switch may have been
 /// decided without the founder's knowledge, so the targets are not emptied.
-pub(in crate::control) fn after_recovery(sharding: Option<Sharding>) -> Option<Sharding> {
+pub(super) fn after_recovery(sharding: Option<Sharding>) -> Option<Sharding> {
     sharding.map(|sharding| match sharding.stage.attempt() {
         Some(_) => Sharding { stage: Stage::Stopped(StopReason::Loss), ..sharding },
         None => sharding,

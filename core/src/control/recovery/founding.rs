@@ -9,9 +9,9 @@ use super::starts::Starts;
 use crate::base::{Epoch, Kept, KeyspaceId, MemberId, PartitionId, Reader};
 use crate::control::consensus::decided::{Current, encoded, hash_of};
 use crate::control::durable_state::{SLOT_STARTS, SLOT_TOPOLOGY};
+use crate::control::planning::inheritance::inherit;
 use crate::control::planning::protocol_gate::PROTOCOL;
 use crate::control::planning::safeguards::all_misled;
-use crate::control::planning::sharding::after_recovery;
 use crate::ring::{Member, PartitionState, PutBack, Topology};
 use alloc::{string::String, vec, vec::Vec};
 use bytes::Bytes;
@@ -141,17 +141,11 @@ pub(crate) fn found(
         members,
         next_member: old.next_member,
         former: old.former.clone(),
-        keyspaces: old.keyspaces.clone(),
-        users: old.users.clone(),
-        protocol: old.protocol.max(PROTOCOL),
-        single: old.single,
-        spread: old.spread,
-        sharding: after_recovery(old.sharding),
-        settings: old.settings.clone(),
+        protocol: PROTOCOL,
         lead_zones: old.lead_zones.clone(),
-        libraries: old.libraries.clone(),
         ..Topology::default()
     };
+    inherit(&mut new, &old);
     let starts = kept[usize::from(SLOT_STARTS)].as_deref().and_then(|bytes| Starts::decode(bytes).ok());
     let put_back = starts.and_then(|starts| starts.put_back());
     let ids = |is_named: &dyn Fn(&Member) -> bool| -> Vec<MemberId> {
