@@ -174,24 +174,13 @@ impl Survey {
         self.topology.encode_base(w.0);
         let Topology { single, ref settings, ref libraries, .. } = self.topology;
         let spread = self.topology.spread & !single;
-        let has_tail = spread != 0 || !libraries.all().is_empty();
-        let has_settings = *settings != Settings::default() || has_tail;
-        let has_lists = has_settings || !self.at_risk.is_empty() || !self.lost.is_empty();
-        if single != 0 || has_lists {
-            w.u16(single);
-        }
-        if has_lists {
-            w.varint(self.at_risk.len() as u64);
-            self.at_risk.iter().for_each(|partition| w.u16(partition.0));
-            w.varint(self.lost.len() as u64);
-            self.lost.iter().for_each(|member| w.u16(member.0));
-        }
-        if has_tail {
-            settings.encode_whole(w);
-            w.u16(spread);
-        } else if has_settings {
-            settings.encode(w);
-        }
+        w.u16(single);
+        w.varint(self.at_risk.len() as u64);
+        self.at_risk.iter().for_each(|partition| w.u16(partition.0));
+        w.varint(self.lost.len() as u64);
+        self.lost.iter().for_each(|member| w.u16(member.0));
+        settings.encode_whole(w);
+        w.u16(spread);
         if !libraries.all().is_empty() {
             libraries.encode(w);
         }
@@ -204,6 +193,7 @@ impl Survey {
                 .push(BackupRange { partition: PartitionId(r.u16()?), hints_for: Some(MemberId(r.u16()?)) });
         }
         let topology = Topology::decode(r)?;
+        // A node of format 5 leaves out the last fields if they are empty.
         let single = if r.remaining() > 0 { r.u16()? } else { 0 };
         let (mut at_risk, mut lost) = (Vec::new(), Vec::new());
         if r.remaining() > 0 {

@@ -32,12 +32,6 @@ pub fn hash128(bytes: &[u8]) -> u128 {
     xxh3::xxh3_128(bytes)
 }
 
-/// xxh3-128 of `bytes` bound to `seed`.
-#[inline]
-pub fn hash128_seeded(bytes: &[u8], seed: u64) -> u128 {
-    xxh3::xxh3_128_with_seed(bytes, seed)
-}
-
 /// The bytes between the first `{` of a key and the next `}`, if there are any. Keys with one tag are of one slot.
 pub fn hash_tag(key: &[u8]) -> Option<&[u8]> {
     let open = key.iter().position(|byte| *byte == b'{')?;

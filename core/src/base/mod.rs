@@ -31,7 +31,7 @@ pub use codec::{DecodeError, Reader, Writer, varint_len};
 pub(crate) use filter::Filter;
 pub use format::{Format, TooNew};
 pub use glob::{glob_matches, glob_matches_charged};
-pub use hash::{checksum, checksum_seeded, hash_key, hash_tag, hash128, hash128_seeded};
+pub use hash::{checksum, checksum_seeded, hash_key, hash_tag, hash128};
 pub use hex::{from_hex, to_hex};
 pub use ids::{Epoch, KeyspaceId, MemberId, Members, PartitionId, ShardIndex, Slot};
 pub use kept::{KEPT_SLOT_COUNT, Kept};

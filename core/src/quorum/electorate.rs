@@ -43,7 +43,6 @@ impl Electorate {
     }
 
     /// Those who decide the steps of a partition's journals. `None` if the view has no such partition.
-    #[doc(hidden)]
     pub fn of_journals(view: &View, partition: PartitionId) -> Option<Electorate> {
         let mut electorate = Electorate::of_partition(view, partition)?;
         electorate.is_learning = view.topology.is_learning && !electorate.next.is_empty();
@@ -51,7 +50,6 @@ impl Electorate {
     }
 
     /// All of them but the learners, each once.
-    #[doc(hidden)]
     pub fn voting_members(&self) -> impl Iterator<Item = MemberId> + '_ {
         self.members().filter(|member| !self.is_learner(*member))
     }

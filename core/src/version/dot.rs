@@ -13,7 +13,6 @@ pub struct Actor(pub u64);
 
 impl Actor {
     /// No node is this actor. A restore names it alone in the context of a sibling, which then replaces nothing.
-    #[doc(hidden)]
     pub const RESTORE: Actor = Actor(0);
 
     /// The lower 48 bits of `generation` under `member`.

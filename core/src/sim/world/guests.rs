@@ -53,11 +53,6 @@ impl World {
         self.workloads.keys.guests().get(number.0 as usize)
     }
 
-    /// How many guests' requests were asked.
-    pub fn guest_count(&self) -> u32 {
-        self.workloads.keys.guests().len() as u32
-    }
-
     /// A connection that no line of the script has used.
     pub fn connect(&mut self) -> ConnectionNumber {
         self.workloads.calls.connect()

@@ -121,7 +121,7 @@ fn the_script_of_a_world_that_was_acted_in_makes_the_same_run_again() {
     }
     assert_eq!(again.trace_hash(), world.trace_hash());
     assert_eq!(again.script().to_string(), text);
-    assert_eq!(again.guest_count(), 2);
+    assert_eq!(again.workloads.keys.guests().len(), 2);
 }
 
 #[test]
