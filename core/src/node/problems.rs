@@ -23,6 +23,7 @@ use crate::ring::{CLOCK_TOLERANCE_MS, Disks, Folder, Liveness, Member, Mode, Vie
 use alloc::string::{String, ToString};
 use alloc::{format, sync::Arc, vec::Vec};
 use serde::Serialize;
+use strum::{IntoStaticStr, VariantArray};
 
 /// Garbage collection counts as held up once something deleted or expired has stayed for so long.
 const UNCOLLECTED_SECONDS_MAX: u64 = 600;
@@ -36,8 +37,9 @@ const CLOCK_WARNING_MS: u64 = 1_000;
 const NAME_COUNT_MAX: usize = 8;
 
 /// What kind of problem it is. Alert rules match the names, so they never change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, IntoStaticStr, VariantArray)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum Code {
     /// The node has not been admitted to a cluster yet.
     NoMember,
@@ -101,80 +103,18 @@ pub enum Code {
 
 impl Code {
     /// All codes, for a metric that has a series for each.
-    pub const ALL: [Code; 29] = {
-        use Code::*;
-        [
-            NoMember,
-            NoQuorum,
-            MajorityLost,
-            LossNotAccepted,
-            FolderPutBack,
-            MemberDown,
-            DiskLow,
-            DiskFull,
-            DiskFailed,
-            BehindTopology,
-            Clock,
-            Certificate,
-            RemovalHeldUp,
-            Unreachable,
-            ReloadFailed,
-            OlderMember,
-            SecondCluster,
-            CatchingUp,
-            NoRoomToCatchUp,
-            ModeIgnored,
-            ZoneCrowded,
-            MoveLacksRoom,
-            NoSpareRoom,
-            TooFewMembers,
-            NoRoomForValue,
-            KeyTooLarge,
-            ClusterPortUnusable,
-            PartitionsOutgrown,
-            ShardingStopped,
-        ]
-    };
+    pub const ALL: &[Code] = Code::VARIANTS;
 
     /// The stable name.
     pub fn name(self) -> &'static str {
-        match self {
-            Code::NoMember => "no-member",
-            Code::NoQuorum => "no-quorum",
-            Code::MajorityLost => "majority-lost",
-            Code::LossNotAccepted => "loss-not-accepted",
-            Code::FolderPutBack => "folder-put-back",
-            Code::MemberDown => "member-down",
-            Code::DiskLow => "disk-low",
-            Code::DiskFull => "disk-full",
-            Code::DiskFailed => "disk-failed",
-            Code::BehindTopology => "behind-topology",
-            Code::Clock => "clock",
-            Code::Certificate => "certificate",
-            Code::RemovalHeldUp => "removal-held-up",
-            Code::Unreachable => "unreachable",
-            Code::ReloadFailed => "reload-failed",
-            Code::OlderMember => "older-member",
-            Code::SecondCluster => "second-cluster",
-            Code::CatchingUp => "catching-up",
-            Code::NoRoomToCatchUp => "no-room-to-catch-up",
-            Code::ModeIgnored => "mode-ignored",
-            Code::ZoneCrowded => "zone-crowded",
-            Code::MoveLacksRoom => "move-lacks-room",
-            Code::NoSpareRoom => "no-spare-room",
-            Code::TooFewMembers => "too-few-members",
-            Code::NoRoomForValue => "no-room-for-value",
-            Code::KeyTooLarge => "key-too-large",
-            Code::ClusterPortUnusable => "cluster-port-unusable",
-            Code::PartitionsOutgrown => "partitions-outgrown",
-            Code::ShardingStopped => "sharding-stopped",
-        }
+        self.into()
     }
 }
 
 /// How urgent a problem is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 pub enum Severity {
     /// Requests fail now.
     Critical,
@@ -185,10 +125,7 @@ pub enum Severity {
 impl Severity {
     /// The stable name.
     pub fn name(self) -> &'static str {
-        match self {
-            Severity::Critical => "critical",
-            Severity::Warning => "warning",
-        }
+        self.into()
     }
 }
 

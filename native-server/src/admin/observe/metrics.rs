@@ -207,7 +207,7 @@ fn problem_lines(problems: &[Problem], text: &mut Text) {
         "gauge",
         "Entries on this node's list of problems; kvorum status shows them.",
     );
-    for code in Code::ALL {
+    for &code in Code::ALL {
         for severity in [Severity::Critical, Severity::Warning] {
             let count = problems
                 .iter()
