@@ -2,9 +2,11 @@
 
 use bytes::Bytes;
 use kvorum_core::base::{Micros, Random};
+use kvorum_core::node::Node;
 use kvorum_core::ring::Mode;
 use kvorum_core::sim::{
-    Action, CallEnd, ConnectionNumber, Level, NodeIndex, Options, Profile, Script, World, calm_script, run,
+    Action, CallEnd, ConnectionNumber, Flight, Level, NodeIndex, Options, Profile, Script, World,
+    calm_script, run,
 };
 
 fn is_single_burst(script: &Script) -> bool {
@@ -139,6 +141,13 @@ impl Scene {
         }
     }
 
+    fn step_until(&mut self, what: &str, is_reached: impl Fn(&World) -> bool) {
+        let deadline = self.world.now() + Micros::from_secs(60);
+        while !is_reached(&self.world) {
+            assert!(self.world.step(deadline), "the scene has not reached {what}");
+        }
+    }
+
     fn owners_of(&self, key: &str) -> Vec<NodeIndex> {
         let walk = self.world.key_picture(key.as_bytes()).expect("the cluster has formed").walk;
         walk.iter().filter(|step| step.role == "owner").map(|step| NodeIndex(step.node as u8)).collect()
@@ -215,6 +224,93 @@ fn a_delete_does_not_count_a_deleted_key_although_the_first_answers_are_lost() {
     };
     assert_eq!(count(false), ":0\r\n");
     assert_eq!(count(true), ":0\r\n", "a delete has counted a key that was gone");
+}
+
+/// A node goes on after a pause, with a backlog of a few MB. Its writes are due within the time that the profile `stalls`
+/// allows after a single pause: 1.5 s and twelve syncs. Strings meet that, but a step takes only about 30 sorted sets.
+///
+/// Known fault: docs/concepts/known-issues.md#a-backlog-of-strong-requests-drains-slowly-on-slow-disks
+#[test]
+#[should_panic(expected = "a backlog has drained slowly")]
+fn a_backlog_of_costly_writes_is_answered_in_time() {
+    const WRITE_COUNT: usize = 2_400;
+    const SYNC_MS: u32 = 30;
+    let patience = Micros::from_millis(1_500 + 12 * u64::from(SYNC_MS));
+    let drain_time = |command: &[u8], arguments: &[String]| {
+        // No memtable fills up, because flushes would add delays of their own.
+        let mut scene =
+            Scene::new(Options { memtable_bytes: 256 << 20, ..Options::calm(1, 3) }, "at 0s single");
+        let follower = scene.owners_of("key")[2];
+        scene.fill(follower, "first", 1, 8);
+        (0..3).for_each(|node| scene.act(Action::Sync(NodeIndex(node), SYNC_MS)));
+        scene.act(Action::Pause(follower));
+        for number in 0..WRITE_COUNT {
+            let (connection, key) = (scene.world.connect(), format!("key{number}"));
+            let mut words = vec![command, key.as_bytes()];
+            words.extend(arguments.iter().map(String::as_bytes));
+            scene.send(follower, connection, &words);
+        }
+        scene.wait(12_000);
+        let resumed_at = scene.world.now();
+        scene.act(Action::Resume(follower));
+        for _ in 0..WRITE_COUNT {
+            let answer = scene.next_answer();
+            assert!(answer.starts_with(['+', ':']), "{answer}");
+        }
+        scene.world.now().since(resumed_at)
+    };
+    assert!(drain_time(b"set", &["v".repeat(1_500)]) <= patience);
+    let members: Vec<String> = (0..140).flat_map(|number| [number.to_string(), number.to_string()]).collect();
+    let time = drain_time(b"zadd", &members);
+    assert!(time <= patience, "a backlog has drained slowly: in {} ms", time.as_millis());
+}
+
+/// A damaged node proposes its refill, and a cut lets no other voter accept that. Then a second owner finds damage.
+/// The cut ends five seconds later. If it begins before the proposal, no refill is decided.
+///
+/// Known fault: docs/concepts/known-issues.md#a-node-can-be-marked-as-refilling-after-a-second-owner-has-found-damage
+#[test]
+#[should_panic(expected = "a refill was decided long after a second owner had found damage")]
+fn a_node_is_not_marked_as_refilling_after_a_second_owner_has_found_damage() {
+    const KEY_COUNT: u64 = 100;
+    /// The kind of the message by which a voter of the topology promises.
+    const PROMISE: u32 = 18;
+    let [first, second, third] = [0, 1, 2].map(NodeIndex);
+    let view_of =
+        |world: &World, node| world.node(node).and_then(Node::view).expect("it is a member").clone();
+    let damage = |scene: &mut Scene, node| {
+        scene.act(Action::Damage(node));
+        for number in 0..KEY_COUNT {
+            let connection = scene.world.connect();
+            scene.send(node, connection, &[b"get", format!("{{tag}}{number}").as_bytes()]);
+        }
+        scene.step_until("a read of damaged data", |world| view_of(world, node).refill.is_damaged);
+    };
+    let is_marked = |has_proposed: bool| {
+        let mut scene = Scene::new(Options { memtable_bytes: 4 << 10, ..Options::calm(1, 3) }, "");
+        scene.fill(first, "tag", KEY_COUNT, 400);
+        scene.wait(1_000);
+        damage(&mut scene, first);
+        if has_proposed {
+            let is_promise = |flight: &Flight| flight.kind == PROMISE && flight.to == first;
+            scene.step_until("a proposal", |world| world.flights().iter().any(is_promise));
+        }
+        for node in [second, third] {
+            scene.world.submit(Action::Cut(first, node)).expect("the script has room");
+        }
+        damage(&mut scene, second);
+        scene.wait(5_000);
+        let is_refilling = |world: &World| {
+            let view = view_of(world, first);
+            view.topology.member(view.me).is_some_and(|member| member.refilling)
+        };
+        assert!(!is_refilling(&scene.world), "the cut has come too late");
+        [second, third].into_iter().for_each(|node| scene.act(Action::Join(first, node)));
+        scene.wait(30_000);
+        is_refilling(&scene.world)
+    };
+    assert!(!is_marked(false));
+    assert!(!is_marked(true), "a refill was decided long after a second owner had found damage");
 }
 
 /// Two owners miss many steps, one after the other, and then have no room for them. With room, the pops take under a second.

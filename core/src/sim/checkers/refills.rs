@@ -3,7 +3,8 @@
 //!
 //! Damage that was there as early as the node's own always counts, whether a read has met it or not. Later damage
 //! counts against the erasure once its owner has known of it for a few seconds. It does not count against the
-//! declaration, because a proposal that a voter has accepted may be decided at any later time.
+//! declaration, because a proposal that a voter has accepted may be decided at any later time. That is a
+//! known fault, for which `tests/tests/simulated.rs` has a test.
 
 use super::counts::Check;
 use super::findings::Findings;

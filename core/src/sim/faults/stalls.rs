@@ -20,7 +20,8 @@ const RECOVERY: Micros = Micros::from_millis(2_500);
 /// The patience covers the backlog of a pause of this length. Pauses without a recovery between them are a
 /// *series*, and their backlogs add up.
 const BACKLOG_COVERED: Micros = Micros::from_secs(10);
-/// The syncs that it takes to work off the backlog of each further second.
+/// The syncs that it takes to work off the backlog of each further second. That a backlog drains this slowly
+/// is a known fault, for which `tests/tests/simulated.rs` has a test.
 const SYNCS_PER_SECOND: u32 = 3;
 /// A longer series gets no further pause, because a request waits for at most 30 s.
 const SERIES_MAX: Micros = Micros::from_secs(15);
