@@ -15,7 +15,12 @@ pub const STRONG_MODE: [&str; 6] = ["--partitions", "64", "--memory", "64M", "--
 
 /// Gives a node those ports from its next start on.
 pub fn add_cluster_port(node: &mut Node) {
-    node.variables.push((VARIABLE, consecutive_addresses::<2>()[0].to_string()));
+    set_cluster_port(node, consecutive_addresses::<2>()[0]);
+}
+
+/// The same at this address and the next port.
+pub fn set_cluster_port(node: &mut Node, address: SocketAddr) {
+    node.variables.push((VARIABLE, address.to_string()));
 }
 
 /// The address of a node's master, if it has one.

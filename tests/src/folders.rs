@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  tests/data/format-N/NAME.tar.gz   the folders of its nodes, as a build of that format left them
-//!  tests/data/format-N/NAME.jsonl    what they hold: a line about the nodes, then users, keyspaces and keys
+//!  tests/data/format-N/NAME.jsonl    what they hold: a line about the nodes, then users, libraries, keyspaces and keys
 //!  tests/data/format-N/backups/      the same two files for each backup
 //! ```
 //!
@@ -12,13 +12,15 @@
 mod collection;
 mod groups;
 mod held;
+mod libraries;
 mod long_string;
 mod rows;
 mod users;
 
 pub use collection::{Collection, Elements, FieldEnd, Kind};
 pub use groups::{Consumer, Group};
-pub use held::{About, Cache, Evict, Held, Keyspace, Place};
+pub use held::{About, Cache, Evict, Held, Keyspace, Place, Sharding};
+pub use libraries::Library;
 pub use long_string::LongString;
 pub use rows::{Row, Text, ask, series_pair};
 pub use users::User;

@@ -1,11 +1,13 @@
 //! The list of what folders or a backup must hold, and its file.
 //!
-//! The file has one JSON object on each line: first [`About`], then the users, then each keyspace with its keys behind it.
+//! The file has one JSON object on each line: first [`About`], then the users and libraries, then each keyspace with its keys behind it.
 //! Lists of format 0 name no keyspace: their keys are those of keyspace 0.
 
+use super::libraries::{self, Library};
 use super::rows::{self, Row, ask};
 use super::users::User;
 use crate::cluster::{PartitionStatus, Status};
+use crate::cluster_port::cluster_address;
 use crate::http;
 use crate::node::{Node, PATIENCE};
 use crate::resp::{Client, Reply};
@@ -15,6 +17,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::Path;
+
+/// Functions are called in this keyspace, which is strong in every mode.
+const CALLED_IN: u8 = 1;
 
 /// Where a node of the folders was reached. Members look for one another there.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -30,13 +35,23 @@ pub struct Place {
     /// Its zone, if it has one.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub zone: String,
+    /// For clients of Redis Cluster, if it has such a port.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_port: Option<SocketAddr>,
 }
 
 impl Place {
     /// Where this node is, without a zone.
     pub fn of(node: &Node) -> Place {
         let (listen, admin, peer) = (node.listen, node.admin, node.peer);
-        Place { name: node.name.clone(), listen, admin, peer, zone: String::new() }
+        Place {
+            name: node.name.clone(),
+            listen,
+            admin,
+            peer,
+            zone: String::new(),
+            cluster_port: cluster_address(node),
+        }
     }
 }
 
@@ -68,6 +83,21 @@ pub struct About {
     /// The owners of each partition, with blanks between their names. Only a ring at rest lists them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub owners: Vec<String>,
+    /// The zones whose owners lead.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lead_zones: Vec<String>,
+    /// The keyspace that is being sharded, at the stage in which it comes to rest after a start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sharding: Option<Sharding>,
+}
+
+/// A sharding that has begun and not ended, as `GET /status` has it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sharding {
+    /// The number of the keyspace.
+    pub keyspace: u8,
+    /// `rehearsing`, `copying`, `paused` or `stopped`.
+    pub stage: String,
 }
 
 /// The settings of a keyspace, as `GET /status` has them.
@@ -124,6 +154,7 @@ pub enum Evict {
 #[serde(untagged)]
 enum Line {
     User(User),
+    Library(Library),
     Keyspace(Keyspace),
     Row(Row),
 }
@@ -140,6 +171,9 @@ struct Decided {
     standalone: bool,
     #[serde(default)]
     tokens: Option<u16>,
+    #[serde(default)]
+    lead_zones: Vec<String>,
+    sharding: Option<Sharding>,
     nodes: Vec<Place>,
     partitions: Vec<PartitionStatus>,
 }
@@ -157,6 +191,8 @@ pub struct Held {
     pub about: About,
     /// All users, or none if nobody has made one.
     pub users: Vec<User>,
+    /// All function libraries.
+    pub libraries: Vec<Library>,
     /// All keyspaces, or none in a list of format 0.
     pub keyspaces: Vec<Keyspace>,
     /// The keys of each keyspace.
@@ -174,6 +210,7 @@ impl Held {
         for line in lines {
             match serde_json::from_str(line).unwrap_or_else(|error| panic!("{line}: {error}")) {
                 Line::User(user) => held.users.push(user),
+                Line::Library(library) => held.libraries.push(library),
                 Line::Keyspace(keyspace) => {
                     held.rows.entry(keyspace.id).or_default();
                     held.keyspaces.push(keyspace);
@@ -189,6 +226,7 @@ impl Held {
     /// Writes it.
     pub fn write(&self, path: &Path) {
         let mut lines: Vec<Line> = self.users.iter().cloned().map(Line::User).collect();
+        lines.extend(self.libraries.iter().cloned().map(Line::Library));
         for keyspace in &self.keyspaces {
             lines.push(Line::Keyspace(keyspace.clone()));
             lines.extend(self.rows.get(&keyspace.id).into_iter().flatten().cloned().map(Line::Row));
@@ -204,7 +242,7 @@ impl Held {
         self.about.proof = proof;
         self
     }
-    /// Compares all of it with what this node serves: keyspaces, placement, zones, users and keys.
+    /// Compares all of it with what this node serves: keyspaces, placement, zones, users, libraries and keys.
     pub fn check(&self, node: &Node) {
         let decided = self.decided(node);
         if !self.keyspaces.is_empty() {
@@ -220,7 +258,12 @@ impl Held {
             let found = decided.nodes.iter().find(|found| found.name == place.name);
             assert_eq!(found.map(|found| &found.zone), Some(&place.zone), "the zone of {}", place.name);
         }
+        assert_eq!(decided.lead_zones, self.about.lead_zones, "the lead zones differ");
+        assert_eq!(decided.sharding, self.about.sharding, "the sharding differs");
         self.check_users(node);
+        if !self.libraries.is_empty() {
+            libraries::check(&self.libraries, &mut self.client(node, CALLED_IN));
+        }
         for (id, rows) in &self.rows {
             rows::check(rows, &mut self.client(node, *id));
         }
@@ -253,17 +296,22 @@ impl Held {
             rows::note_given_ends(rows, &mut client);
         }
     }
-    /// [`Held::change`] in each keyspace.
+    /// [`Held::change`] in each keyspace. A list that has libraries also gets a new one.
     pub fn change_all(&mut self, node: &Node, text: &str) {
         for id in self.rows.keys().copied().collect::<Vec<_>>() {
             self.change(node, id, text);
         }
+        if !self.libraries.is_empty() {
+            let mut client = self.client(node, CALLED_IN);
+            libraries::change(&mut self.libraries, &mut client, text);
+        }
     }
-    /// Lists the keyspaces, the mode, the placement and the notifications as this node has them.
+    /// Lists the keyspaces, the mode, the placement, the lead zones, the sharding and the notifications as this node has them.
     pub fn note_keyspaces(&mut self, node: &Node) {
         let decided = self.decided(node);
         (self.keyspaces, self.about.is_standalone) = (decided.databases, decided.standalone);
         self.about.tokens = decided.tokens;
+        (self.about.lead_zones, self.about.sharding) = (decided.lead_zones, decided.sharding);
         self.about.events = self.events(node);
     }
 
@@ -317,7 +365,13 @@ impl Held {
         });
     }
     fn decided(&self, node: &Node) -> Decided {
-        let mut decided: Decided = until(PATIENCE, "the node tells its status", || self.status(node)).0;
+        let at_rest = || match self.status::<Decided>(node)? {
+            Decided { sharding: Some(it), .. } if ["copying", "paused"].contains(&&*it.stage) => {
+                Err(it.stage)
+            }
+            decided => Ok(decided),
+        };
+        let mut decided = until(PATIENCE, "the node tells its status, and copies no keyspace", at_rest).0;
         decided.tokens = decided.tokens.filter(|count| *count > 0);
         for keyspace in &mut decided.databases {
             keyspace.is_single = decided.single_databases.contains(&keyspace.id);

@@ -105,11 +105,65 @@ fn a_backup_of_a_hash_ring_fills_a_running_cluster() {
     fills_a_running_cluster(Folders::named(4, "backups/hash-ring"));
 }
 
+#[test]
+fn a_backup_of_format_5_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(5, "backups/ring-structures"));
+}
+
+#[test]
+fn a_backup_of_format_5_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(5, "backups/ring-structures"));
+}
+
+#[test]
+fn a_stream_of_format_5_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(5, "backups/redis-stream"));
+}
+
+#[test]
+fn a_stream_of_format_5_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(5, "backups/redis-stream"));
+}
+
+#[test]
+fn a_backup_of_format_5_with_users_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(5, "backups/collections"));
+}
+
+#[test]
+fn a_backup_of_format_5_with_users_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(5, "backups/collections"));
+}
+
+#[test]
+fn a_backup_of_a_hash_ring_of_format_5_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(5, "backups/hash-ring"));
+}
+
+#[test]
+fn a_backup_of_a_hash_ring_of_format_5_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(5, "backups/hash-ring"));
+}
+
+#[test]
+fn a_backup_with_libraries_and_a_sharded_database_becomes_a_cluster_that_holds_all_of_it() {
+    becomes_a_cluster(Folders::named(5, "backups/sharded"));
+}
+
+#[test]
+fn a_backup_with_libraries_and_a_sharded_database_fills_a_running_cluster() {
+    fills_a_running_cluster(Folders::named(5, "backups/sharded"));
+}
+
 fn fills_a_running_cluster(mut folders: Folders) {
     let mut node = folders.node("first");
     let mode = if folders.held.about.is_standalone { "redis" } else { "available" };
     node.spawn(&["--bootstrap", "--partitions", "128", "--mode", mode]);
     node.wait_ready();
+    // A restore leaves a single database single.
+    for sharded in folders.held.keyspaces.iter().filter(|it| mode == "redis" && !it.is_single) {
+        done(&["keyspace", "shard", &sharded.id.to_string(), "--yes", "--admin", &node.url()]);
+    }
     done(&["restore", folders.folder("backup").to_str().unwrap(), "--into-cluster", "--admin", &node.url()]);
     // A user that the cluster has already keeps its rules, and the cluster its notifications and placement.
     folders.held.about.events.clear();

@@ -38,6 +38,13 @@ without! {
     a_copy_goes_on_without_n1: 3 "killed-during-copy" 0,
     a_copy_of_format_4_goes_on_without_n1: 4 "killed-during-copy" 0,
     a_large_step_of_format_4_is_whole_without_n1: 4 "members-killed-during-large-step" 0,
+    // Every majority needs n3, which is behind, and gets steps that list only their own requests.
+    steps_of_format_5_reach_an_owner_without_n1: 5 "requests" 0,
+    a_sharded_database_serves_without_a_member_of_a_lead_zone: 5 "sharded" 1,
+    // n1 is the copier.
+    an_interrupted_sharding_loses_nothing_without_n1: 5 "killed-while-sharding" 0,
+    // n3 has format 4, so the stored topology has peer protocol 6.
+    a_cluster_at_protocol_6_serves_without_its_older_member: 5 "upgraded-but-one" 2,
 }
 
 fn serves_without(mut folders: Folders, dead: usize) {

@@ -1,5 +1,6 @@
 //! A copy of kept folders, with the nodes that run on it.
 
+use kvorum_tests::cluster_port::set_cluster_port;
 use kvorum_tests::folders::{Held, Place, claim_ports, data_of, unpack};
 use kvorum_tests::node::Node;
 use std::net::TcpListener;
@@ -40,6 +41,9 @@ impl Folders {
     pub fn node_at(&self, place: &Place) -> Node {
         let mut node = self.node(&place.name);
         (node.listen, node.admin, node.peer) = (place.listen, place.admin, place.peer);
+        if let Some(address) = place.cluster_port {
+            set_cluster_port(&mut node, address);
+        }
         node
     }
     pub fn check(&self) {

@@ -9,4 +9,6 @@ mod backups;
 mod damage;
 mod dead_member;
 mod released;
+mod requests;
+mod sharding;
 mod topologies;

@@ -37,11 +37,11 @@ released! {
     format_1_stopped_during_move: 1 "stopped-during-move",
     format_2_killed_under_load: 2 "killed-under-load",
     format_3_redis_killed: 3 "redis-killed",
-    format_4_ring_structures: 4 "ring-structures",
     format_4_redis_killed: 4 "redis-killed",
-    format_4_killed_during_large_step: 4 "killed-during-large-step",
     format_4_hash_ring_learner_killed: 4 "hash-ring-learner-killed",
-    format_4_half_upgraded_during_move: 4 "half-upgraded-during-move",
+    format_5_killed_during_large_step: 5 "killed-during-large-step",
+    format_5_killed_before_switch: 5 "killed-before-switch",
+    format_5_upgraded_but_one: 5 "upgraded-but-one",
 }
 
 fn opens_whole_and_goes_on(mut folders: Folders) {
@@ -86,7 +86,7 @@ fn all_other_folders_open_whole_too() {
 
 #[test]
 fn hints_wait_through_a_start_until_their_owner_is_back() {
-    for format in 1..=4 {
+    for format in 1..=5 {
         let mut folders = Folders::named(format, "hints-only");
         folders.nodes[0].spawn(&[]);
         folders.held.wait_hints(&folders.nodes[0]);
@@ -114,7 +114,7 @@ fn a_member_that_missed_changes_of_strong_keys_does_not_bring_back_old_values() 
 
 #[test]
 fn members_that_have_left_stay_out() {
-    (1..=4).for_each(|format| stay_out(Folders::named(format, "members-left")));
+    (1..=5).for_each(|format| stay_out(Folders::named(format, "members-left")));
 }
 
 fn stay_out(mut folders: Folders) {
@@ -132,7 +132,7 @@ fn stay_out(mut folders: Folders) {
 /// This needs the stored size of the cache, and its stored index of ends.
 #[test]
 fn a_cache_goes_on_evicting_the_key_that_ends_first() {
-    for format in [3, 4] {
+    for format in 3..=5 {
         let mut folders = Folders::named(format, "redis-killed");
         folders.open();
         let mut client = folders.held.client(&folders.nodes[0], 2);
@@ -284,6 +284,19 @@ fn a_list_that_differs_in_what_format_4_has_brought_is_noticed() {
         ("the bits of", |held| drop(longest(held).pieces.pop())),
     ];
     assert_noticed(Folders::named(4, "hash-ring"), &cases);
+}
+
+#[test]
+fn a_list_that_differs_in_what_format_5_has_brought_is_noticed() {
+    let cases: [(&str, Falsify); 6] = [
+        ("lead zones differ", |held| held.about.lead_zones.push("east".into())),
+        ("sharding differs", |held| held.about.sharding = None),
+        ("libraries differ", |held| drop(held.libraries.pop())),
+        ("libraries differ", |held| held.libraries[0].code.push(' ')),
+        ("libraries differ", |held| drop(held.libraries[0].functions.pop_first())),
+        ("the answer to FCALL", |held| held.libraries[0].calls.values_mut().for_each(String::clear)),
+    ];
+    assert_noticed(Folders::named(5, "sharding-stopped"), &cases);
 }
 
 /// Each falsified list fails the check, with a message that has the expected words.

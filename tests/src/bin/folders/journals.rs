@@ -1,6 +1,8 @@
 //! Folders and backups whose strong keys are in journals, with collections, single keyspaces and rules about channels.
 
 use crate::catch::{freeze_when, proof, until_caught};
+use crate::interrupted::journal_of;
+use crate::modes::redis_nodes;
 use crate::site::{SMALL, Site, wait_down, wait_merged};
 use crate::stored::{Journal, Stored};
 use crate::strong::{back_up, three};
@@ -172,6 +174,30 @@ fn unapplied(nodes: &[Node]) -> Result<String, String> {
             "that one has applied and others have only accepted",
         ),
     ])
+}
+
+pub fn requests(site: &Site) -> Held {
+    let mut nodes = redis_nodes(site, 3, SMALL);
+    let mut writer = Writer::at(&nodes[0]);
+    writer.strong_kinds("");
+    for node in &nodes {
+        writer.held.change(node, 0, &format!("written through {}", node.name));
+    }
+    nodes[2].kill();
+    wait_down(&writer.held, &nodes[0], "n3");
+    for node in &nodes[..2] {
+        writer.held.change(node, 0, &format!("written through {} while n3 was down", node.name));
+    }
+    nodes.iter_mut().for_each(Node::kill);
+    let [first, lagging] = [0, 2].map(|index| journal_of(&nodes[index]).expect("it has ended"));
+    let found = proof(&[
+        (first.request_count, "records of requests in database 0 of n1"),
+        (3 - first.listed_request_count, "members whose requests its last step does not list"),
+        ((first.applied - lagging.applied) as usize, "steps that n3 lacks"),
+    ]);
+    let story = "Three members in the mode redis. Each has sent requests to database 0. n3 was killed and has missed \
+                 steps. The others were killed when idle.";
+    writer.held(story, &nodes).with_proof(found.expect("the members have taken turns"))
 }
 
 pub fn backup_folder(site: &Site) -> Held {

@@ -4,8 +4,7 @@
 //! KVORUM_BIN=PATH folders OUT [NAME…]    OUT/NAME.tar.gz and OUT/NAME.jsonl, written by the kvorum at PATH; all without NAME
 //! ```
 //!
-//! The folders of an unfinished upgrade belong to one format each. They also need `KVORUM_FORMER_BIN`, a kvorum
-//! of the format before.
+//! The folders of an unfinished upgrade also need `KVORUM_FORMER_BIN`, a kvorum of the format before.
 //!
 //! `CONTRIBUTING.md` says when. `tests/formats` opens what is in `tests/data`.
 
@@ -23,6 +22,7 @@ mod journals;
 mod large;
 mod modes;
 mod moving;
+mod sharding;
 mod strong;
 mod upgrading;
 
@@ -68,17 +68,24 @@ const ALL: &[(&str, u16, Make)] = &[
     ("hash-ring", 3, hash_ring::hash_ring),
     ("hash-ring-learner-killed", 5, hash_ring::learner_killed),
     ("half-upgraded-during-move", 0, upgrading::half_upgraded_during_move),
+    ("sharded", 2, sharding::sharded),
+    ("killed-while-sharding", 7, sharding::killed_while_sharding),
+    ("killed-before-switch", 0, sharding::killed_before_switch),
+    ("sharding-stopped", 0, sharding::sharding_stopped),
+    ("requests", 8, journals::requests),
+    ("waiting-move", 4, moving::waiting_move),
+    ("upgraded-but-one", 9, upgrading::upgraded_but_one),
     ("backups/three-members", 0, strong::backup),
     ("backups/collections", 0, journals::backup_folder),
     ("backups/collections-stream", 0, journals::backup_stream),
     ("backups/ring-structures", 0, modes::ring_backup),
     ("backups/redis-stream", 0, modes::redis_backup_stream),
     ("backups/hash-ring", 0, hash_ring::backup),
+    ("backups/sharded", 0, sharding::backup),
 ];
 
-/// These show the upgrade to one format, from the one before it.
-const ONLY_OF_FORMAT: [(&str, u32); 3] =
-    [("half-upgraded", 2), ("killed-during-import", 2), ("half-upgraded-during-move", 4)];
+/// These show the upgrade from format 1, so only format 2 has them.
+const ONLY_OF_FORMAT_2: [&str; 2] = ["half-upgraded", "killed-during-import"];
 
 /// Each format from 1 on has a thousand ports below this one. Tests and the system give out those above it.
 const PORTS_END: u16 = 22_000;
@@ -106,8 +113,8 @@ fn main() {
         if !names.is_empty() && !names.iter().any(|wanted| wanted == name) {
             continue;
         }
-        if let Some((_, only)) = ONLY_OF_FORMAT.iter().find(|(it, only)| *it == name && *only != format) {
-            kvorum_tests::say(format!("{name} is left out: only format {only} has it."));
+        if ONLY_OF_FORMAT_2.contains(&name) && format != 2 {
+            kvorum_tests::say(format!("{name} is left out: only format 2 has it."));
             continue;
         }
         let ports = PORTS_END - 1_000 * format as u16 + 100 * hundred;

@@ -1,7 +1,7 @@
-//! Folders of a cluster that was stopped while partitions moved to a new member.
+//! Folders of a cluster that was stopped while partitions moved to a new member, or waited for room there.
 
 use crate::catch::{freeze_when, proof, until_caught};
-use crate::site::{SMALL, Site, wait_down};
+use crate::site::{SMALL, Site, done, wait_down};
 use crate::stored::{JournalId, Stored};
 use crate::strong::three;
 use crate::writer::Writer;
@@ -57,6 +57,30 @@ pub fn stopped_during_move(site: &Site) -> Held {
                      on. All were stopped by SIGTERM.";
         Ok(writer.held(story, &nodes).with_proof(found))
     })
+}
+
+pub fn waiting_move(site: &Site) -> Held {
+    let mut nodes = three(site, &[]);
+    let mut writer = Writer::at(&nodes[0]);
+    writer.all_kinds("");
+    writer.select(1);
+    writer.strong_kinds("");
+    done(&nodes[0], "node drain n3 --yes");
+    writer.series("bulk/", 160, 1, 60_000);
+    site.spawn_next(&mut nodes, &["--disk-max", "8M"]);
+    drop(nodes.remove(2));
+    std::fs::remove_dir_all(site.root.join("n3")).expect("the folder can be removed");
+    let found = freeze_when(&nodes, "the moves to n4 wait", || {
+        let topology = Stored::of(&nodes[0])?.topology();
+        proof(&[
+            (topology.waiting.len(), "moves that wait in the topology of n1"),
+            (topology.former_copies.into(), "copies that each key had"),
+        ])
+    });
+    nodes.iter_mut().for_each(Node::kill);
+    let story = "Three members, of which n3 was drained. n4 joined with a disk that is too small. All were killed \
+                 while its moves waited for room.";
+    writer.held(story, &nodes).with_proof(found)
 }
 
 /// Lets n4 join three members, and freezes it when it has some partitions.

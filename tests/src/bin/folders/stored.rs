@@ -9,7 +9,7 @@ use kvorum_core::lsm::{BlockCache, Db, Lookup, Options, ScanRange};
 use kvorum_core::message::{Ballot, Step, StepId, Summary};
 use kvorum_core::ring::Topology;
 use kvorum_core::storage::{FileStorage, Shadow};
-use kvorum_core::value::{Held, Kind, RECORD_MARK, element_in, is_flush, is_oversized, key_in};
+use kvorum_core::value::{Held, Kind, Phase, RECORD_MARK, element_in, is_flush, is_oversized, key_in};
 use kvorum_tests::node::Node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -28,6 +28,12 @@ pub struct Journal {
     /// So many of the last applied steps are kept for owners that lag.
     pub kept_count: u64,
     pub is_imported: bool,
+    /// What sharding has made of its records.
+    pub phase: Phase,
+    /// How many requests its last applied step lists.
+    pub listed_request_count: usize,
+    /// How many requests have a record of their own.
+    pub request_count: usize,
     /// Whether the step after the last applied one is applied in part.
     pub is_applying: bool,
     /// Whether its state names a copy that is under way.
@@ -178,7 +184,9 @@ impl Stored {
                 let _promised = Ballot::decode(reader)?;
                 let journal = self.journals.entry(id(2)).or_default();
                 journal.applied = StepId::decode(reader)?.index;
-                journal.is_imported = Summary::decode(reader)?.is_imported;
+                let summary = Summary::decode(reader)?;
+                (journal.is_imported, journal.phase) = (summary.is_imported, summary.totals.phase);
+                journal.listed_request_count = summary.requests.len();
                 let count_of = |copy| self.record_counts.get(&(id(2), copy)).copied().unwrap_or(0);
                 let (in_use, in_last_copy) = (count_of(reader.u8()?), count_of(reader.u8()?));
                 journal.kept_count = reader.varint()?;
@@ -199,6 +207,7 @@ impl Stored {
                 journal.flush_count += usize::from(is_flush(&step.removed));
             }
             [4, 2, ..] => self.history_count += 1,
+            [4, 3, ..] => self.journals.entry(id(2)).or_default().request_count += 1,
             [5, 9] => self.has_checkpoint = true,
             [5, 11] => self.is_pinned = true,
             [0xfe, ..] => self.annotation_count += 1,

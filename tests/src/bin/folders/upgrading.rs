@@ -1,5 +1,5 @@
 //! Folders on their way from format 1, whose strong keys are registers, from format 2, without trees, and
-//! from format 3, with peer protocol 5.
+//! from the format before, with its peer protocol.
 
 use crate::catch::{freeze_when, proof, until_caught};
 use crate::moving::{join_and_hang, move_proof};
@@ -146,15 +146,54 @@ pub fn half_upgraded_during_move(site: &Site) -> Held {
         nodes.iter_mut().for_each(Node::kill);
 
         let stored = Stored::of_all(&nodes)?;
-        let formats: Vec<_> = stored.iter().map(|it| it.format).collect();
-        let protocols: Vec<_> = stored.iter().map(|it| it.topology().protocol).collect();
-        assert_eq!((&formats[..], &protocols[..]), (&[4, 4, 3, 4][..], &[5; 4][..]));
-        let found = format!("formats: {formats:?}; protocols: {protocols:?}; {}", move_proof(&nodes, false)?);
-        let story = "Three members of commit 44d1c2f9. n1 and n2 were upgraded. n3 was killed with format 3 and has \
-                     missed changes, so the cluster is still at peer protocol 5. n4 joined, and all were killed when \
-                     it had some of its partitions.";
+        // Learners need peer protocol 6.
+        let found = format!("{}; {}", gate_proof(site, &stored), move_proof(&nodes, site.format > 4)?);
+        let story = "Three members of the format before. n1 and n2 were upgraded. n3 was killed and has missed \
+                     changes, so the cluster is still at the former peer protocol. n4 joined, and all were killed \
+                     when it had some of its partitions.";
         Ok(writer.held(story, &nodes).with_proof(found))
     })
+}
+
+/// Proves that only n3 has the format before, and that all are at that format's newest peer protocol.
+fn gate_proof(site: &Site, stored: &[Stored]) -> String {
+    let formats: Vec<_> = stored.iter().map(|it| it.format).collect();
+    let protocols: Vec<_> = stored.iter().map(|it| u32::from(it.topology().protocol)).collect();
+    assert_eq!(formats, (0..stored.len()).map(|at| site.format - u32::from(at == 2)).collect::<Vec<_>>());
+    assert_eq!(protocols, vec![site.format + 1; stored.len()]);
+    format!("formats: {formats:?}; protocols: {protocols:?}")
+}
+
+/// Databases 0 and 1 stay empty, so that a test can put its own load there.
+pub fn upgraded_but_one(site: &Site) -> Held {
+    let mut nodes = former_nodes(site);
+    let mut writer = Writer::at(&nodes[0]);
+    let made = ["create 2 --mode strong --single", "create 3 --mode strong", "create 4 --r 1 --w 1"];
+    writer.keyspaces(&nodes[0], &made);
+    for id in [2, 3] {
+        writer.select(id);
+        writer.strong_kinds("");
+        writer.collections("");
+    }
+    writer.select(4);
+    writer.all_kinds("");
+    for index in 0..2 {
+        upgrade(site, &mut nodes[index]);
+        writer.held.wait_whole(&mut nodes);
+    }
+    nodes[2].kill();
+    wait_down(&writer.held, &nodes[0], "n3");
+    for node in &nodes[..2] {
+        [2, 3]
+            .into_iter()
+            .for_each(|id| writer.held.change(node, id, &format!("written through {}", node.name)));
+    }
+    nodes[..2].iter_mut().for_each(|node| _ = node.terminate());
+    let found = gate_proof(site, &Stored::of_all(&nodes).expect("they have ended"));
+    let story = "Three members of the format before. n1 and n2 were upgraded. n3 was killed and has missed changes \
+                 of strong keys, so the cluster is still at the former peer protocol. The others were stopped by \
+                 SIGTERM.";
+    writer.held(story, &nodes).with_proof(found)
 }
 
 /// Opens a kept folder of format 2. Its collections get their trees only once a command needs them.
