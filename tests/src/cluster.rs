@@ -175,14 +175,7 @@ impl Cluster {
     }
     /// A status as any node that answers sees it.
     pub fn status(&self) -> Result<Status, String> {
-        let mut complaint = "no node".to_owned();
-        for node in &self.nodes {
-            match Status::of(&node.url()) {
-                Ok(status) => return Ok(status),
-                Err(why) => complaint = why,
-            }
-        }
-        Err(complaint)
+        status_at_any(&self.nodes)
     }
     /// Waits until every node is ready and sees all of them up, and nothing moves.
     pub fn wait_whole(&mut self) -> Duration {
@@ -190,13 +183,29 @@ impl Cluster {
     }
     /// Waits until all owners of each partition have the same root and no hint is left.
     pub fn wait_agreed(&self, deadline: Duration) -> Duration {
-        until_sparing(deadline, "all owners agree", || {
-            let status = self.status()?;
-            status.agreement()?;
-            if status.hints > 0 { Err(format!("{} hints wait", status.hints)) } else { Ok(()) }
-        })
-        .1
+        wait_agreed(&self.nodes, deadline)
     }
+}
+
+fn status_at_any(nodes: &[Node]) -> Result<Status, String> {
+    let mut complaint = "no node".to_owned();
+    for node in nodes {
+        match Status::of(&node.url()) {
+            Ok(status) => return Ok(status),
+            Err(why) => complaint = why,
+        }
+    }
+    Err(complaint)
+}
+
+/// Waits until all owners of each partition have the same root and no hint is left.
+pub fn wait_agreed(nodes: &[Node], deadline: Duration) -> Duration {
+    until_sparing(deadline, "all owners agree", || {
+        let status = status_at_any(nodes)?;
+        status.agreement()?;
+        if status.hints > 0 { Err(format!("{} hints wait", status.hints)) } else { Ok(()) }
+    })
+    .1
 }
 
 /// Waits until every node is ready and sees all of them up, and nothing moves.

@@ -15,6 +15,7 @@ mod held;
 mod libraries;
 mod long_string;
 mod rows;
+mod unpacked;
 mod users;
 
 pub use collection::{Collection, Elements, FieldEnd, Kind};
@@ -23,6 +24,7 @@ pub use held::{About, Cache, Evict, Held, Keyspace, Place, Sharding};
 pub use libraries::Library;
 pub use long_string::LongString;
 pub use rows::{Row, Text, ask, series_pair};
+pub use unpacked::Folders;
 pub use users::User;
 
 use crate::wait::until;

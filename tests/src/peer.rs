@@ -7,7 +7,8 @@ use std::net::TcpStream;
 
 /// The hello of a node without a cluster, as a released commit writes it. That of protocol 1 has no `newest`.
 pub fn released_hello(name: &str, store: u64, newest: Option<u8>) -> Vec<u8> {
-    let (oldest, lineage_and_member) = ([if newest >= Some(5) { 5 } else { 1 }, 0], [0; 12]);
+    let oldest = newest.filter(|newest| *newest >= 5).map_or(1, |newest| (newest - 1).max(5));
+    let (oldest, lineage_and_member) = ([oldest, 0], [0; 12]);
     let newest = newest.map_or(Vec::new(), |newest| vec![newest, 0]);
     let name = [&[name.len() as u8], name.as_bytes()].concat();
     frame(&[&b"KVOR"[..], &oldest, &lineage_and_member, &store.to_le_bytes(), &name, &newest].concat())

@@ -242,6 +242,12 @@ impl Held {
         self.about.proof = proof;
         self
     }
+    /// The same without the keys of available keyspaces, which may be old until their hints are delivered.
+    pub fn only_strong(&self) -> Held {
+        let mut strong = self.clone();
+        strong.rows.retain(|id, _| self.keyspaces.iter().any(|it| it.id == *id && it.mode == "strong"));
+        strong
+    }
     /// Compares all of it with what this node serves: keyspaces, placement, zones, users, libraries and keys.
     pub fn check(&self, node: &Node) {
         let decided = self.decided(node);

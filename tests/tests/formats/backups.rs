@@ -1,8 +1,7 @@
 //! Backups of released builds are verified and restored.
 
-use crate::folders::Folders;
 use kvorum_tests::command_line::done;
-use kvorum_tests::folders::{Group, Kind, Row, ask};
+use kvorum_tests::folders::{Folders, Group, Kind, Row, ask};
 use kvorum_tests::resp::Reply;
 
 #[test]

@@ -1,9 +1,9 @@
 //! Folders that are torn, littered, damaged, incomplete or of a later format.
 
-use crate::folders::Folders;
 use kvorum_core::base::{checksum, hash128};
 use kvorum_core::lsm::{Batch, BlockCache, Db, Options};
 use kvorum_core::storage::FileStorage;
+use kvorum_tests::folders::Folders;
 use kvorum_tests::node::complaint;
 use rustix::process::geteuid;
 use std::collections::BTreeMap;
@@ -111,11 +111,11 @@ fn a_later_format_is_refused_by_name_and_nothing_is_touched() {
     let folders = Folders::named(0, "two-shards-killed");
     let node = folders.folder("n1/node");
     let whole = fs::read_to_string(&node).unwrap();
-    for text in [whole.replace("format 0", "format 6"), "kvorum data folder, format 6\n\u{1}other".into()] {
+    for text in [whole.replace("format 0", "format 7"), "kvorum data folder, format 7\n\u{1}other".into()] {
         fs::write(&node, text).unwrap();
         let said = refused_untouched(&folders);
         assert!(
-            said.contains("written by format 6, this build reads 0 to 5") && said.contains("run a newer"),
+            said.contains("written by format 7, this build reads 0 to 6") && said.contains("run a newer"),
             "{said}"
         );
         assert!(!said.contains("damaged"), "{said}");
@@ -125,12 +125,12 @@ fn a_later_format_is_refused_by_name_and_nothing_is_touched() {
     // Only the last shard says so: the others are not touched either.
     let current = folders.folder("n1/shard-1/CURRENT");
     let mut bytes = fs::read(&current).unwrap();
-    bytes[8] += 6;
+    bytes[8] += 7;
     let sum = checksum(&bytes[..24]);
     bytes[24..].copy_from_slice(&sum.to_le_bytes());
     fs::write(&current, bytes).unwrap();
     let said = refused_untouched(&folders);
-    assert!(said.contains("shard-1") && said.contains("written by format 6"), "{said}");
+    assert!(said.contains("shard-1") && said.contains("written by format 7"), "{said}");
 }
 
 #[test]
@@ -196,7 +196,7 @@ fn put_raw(shard: &Path, key: &str, value: &[u8]) {
 #[test]
 fn a_value_that_cannot_be_read_is_named() {
     for (value, why) in
-        [(&[7, 1, 2][..], "written by format 6, this build reads 0 to 5"), (&[1, 9, 9], "damaged")]
+        [(&[8, 1, 2][..], "written by format 7, this build reads 0 to 6"), (&[1, 9, 9], "damaged")]
     {
         let folders = Folders::named(0, "one-shard");
         put_raw(&folders.folder("n1/shard-0"), "user:서울", value);

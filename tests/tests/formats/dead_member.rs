@@ -1,6 +1,6 @@
 //! Folders whose members differ serve all strong keys when one member stays dead, and that member catches up later.
 
-use crate::folders::Folders;
+use kvorum_tests::folders::Folders;
 
 /// Each line names a test, its folders, and the index of the dead member.
 macro_rules! without {
@@ -49,10 +49,7 @@ without! {
 
 fn serves_without(mut folders: Folders, dead: usize) {
     let mut absent = folders.nodes.remove(dead);
-    // Available keyspaces may answer with old values until their hints are delivered.
-    let (mut strong, all) = (folders.held.clone(), &mut folders.held);
-    let ids: Vec<u8> = all.keyspaces.iter().filter(|it| it.mode == "strong").map(|it| it.id).collect();
-    strong.rows.retain(|id, _| ids.contains(id));
+    let (mut strong, all) = (folders.held.only_strong(), &mut folders.held);
     folders.nodes.iter_mut().for_each(|node| node.spawn(&[]));
     for node in &mut folders.nodes {
         node.wait_ready();
@@ -64,6 +61,7 @@ fn serves_without(mut folders: Folders, dead: usize) {
     strong.check(&folders.nodes[1]);
 
     all.rows.extend(strong.rows);
+    all.libraries = strong.libraries;
     absent.spawn(&[]);
     folders.nodes.insert(dead, absent);
     all.wait_whole(&mut folders.nodes);

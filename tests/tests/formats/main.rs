@@ -3,8 +3,6 @@
 //!
 //! The data is in `tests/data`. `tests/src/folders.rs` says how it is kept, and `CONTRIBUTING.md` how it is made.
 
-mod folders;
-
 mod backups;
 mod damage;
 mod dead_member;

@@ -1,7 +1,8 @@
 //! Each set of folders that a released build wrote opens whole. Each has tests of its own, so that they run side by side.
 
-use crate::folders::Folders;
-use kvorum_tests::folders::{Collection, Elements, Evict, Held, Kind, LongString, Row, ask, data_of};
+use kvorum_tests::folders::{
+    Collection, Elements, Evict, Folders, Held, Kind, LongString, Row, ask, data_of,
+};
 use kvorum_tests::node::{PATIENCE, complaint, kvorum};
 use kvorum_tests::resp::Reply;
 use kvorum_tests::wait::until;

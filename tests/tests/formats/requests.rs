@@ -3,10 +3,10 @@
 //! No client can make a node repeat a request of the released build. But a journal deletes only those records
 //! that it has read at its start, so this test watches them in the folders.
 
-use crate::folders::Folders;
 use bytes::Bytes;
 use kvorum_core::lsm::{BlockCache, Db, Options, ScanRange};
 use kvorum_core::storage::{FileStorage, Shadow};
+use kvorum_tests::folders::Folders;
 use kvorum_tests::node::Node;
 
 /// The engine keys and stamps of a stopped node's records of requests. See `core/src/data/store/key.rs`.

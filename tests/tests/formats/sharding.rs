@@ -1,10 +1,10 @@
 //! A sharding that a released build has begun can be ended in both ways, and one that it has ended serves
 //! cluster clients.
 
-use crate::folders::Folders;
 use kvorum_tests::cluster_port::wait_masters;
 use kvorum_tests::command_line::done;
 use kvorum_tests::conversation::play;
+use kvorum_tests::folders::Folders;
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::problems::status;
 use kvorum_tests::wait::until_true;

@@ -23,20 +23,21 @@ fn the_hello_of_each_released_commit_is_refused_in_words() {
         ("d03cecc8", Some(4), "1 to 4"),
         ("44d1c2f9", Some(5), "5"),
         ("fc82cd02", Some(6), "5 to 6"),
+        ("746d68cd", Some(7), "6 to 7"),
     ] {
         let mut answer = Vec::new();
         say_to(&cluster[0], &released_hello(name, 9, newest)).read_to_end(&mut answer).unwrap();
         // Only a hello, from which the older node makes its own refusal. Each of them reads the first number.
         let (hello, used) = split_frame(&answer).unwrap().unwrap();
-        assert_eq!((&hello.payload[..6], used), (&b"KVOR\x07\x00"[..], answer.len()));
+        assert_eq!((&hello.payload[..6], used), (&b"KVOR\x08\x00"[..], answer.len()));
         let words = format!(
-            "'{name}' runs an older kvorum, which cannot work with this one (peer protocol {spoken}, here 7)"
+            "'{name}' runs an older kvorum, which cannot work with this one (peer protocol {spoken}, here 8)"
         );
         until_true(PATIENCE, &words, || cluster[0].log().contains(&words));
     }
 }
 
-/// Answers at the peer port of a stopped member as commit 44d1c2f9 would on its folder, until it is dropped.
+/// Answers at the peer port of a stopped member as commit fc82cd02 would on its folder, until it is dropped.
 struct OlderMember(Arc<AtomicBool>, Option<std::thread::JoinHandle<()>>);
 
 impl OlderMember {
@@ -44,7 +45,7 @@ impl OlderMember {
         node.terminate();
         let text = std::fs::read_to_string(node.data.join("node")).unwrap();
         let store = text.lines().find_map(|line| line.strip_prefix("store ")).unwrap();
-        let hello = released_hello(&node.name, u64::from_str_radix(store, 16).unwrap(), Some(5));
+        let hello = released_hello(&node.name, u64::from_str_radix(store, 16).unwrap(), Some(6));
         let (listener, is_over) = (TcpListener::bind(node.peer).unwrap(), Arc::new(AtomicBool::new(false)));
         listener.set_nonblocking(true).unwrap();
         let flag = is_over.clone();
@@ -107,7 +108,7 @@ fn a_node_that_must_be_refilled_is_ready_while_older_members_wait_for_their_turn
 #[test]
 fn a_node_of_the_next_protocol_is_taken_and_what_only_it_knows_is_passed_over() {
     let cluster = Cluster::start(1, &["--partitions", "64"]);
-    let (protocols, mut hello) = (Protocols { oldest: 7, newest: 8 }, Vec::new());
+    let (protocols, mut hello) = (Protocols { oldest: 8, newest: 9 }, Vec::new());
     Hello { protocols, lineage: 0, member: None, name: "next".into(), store: 9 }.encode(&mut hello);
     hello.extend_from_slice(b"more");
     let (own, mut question) = (TcpListener::bind(free_address()).unwrap(), Vec::new());
@@ -124,5 +125,5 @@ fn a_node_of_the_next_protocol_is_taken_and_what_only_it_knows_is_passed_over() 
 fn a_new_cluster_shows_its_format_and_protocol() {
     let cluster = Cluster::lone(&[]);
     let printed = String::from_utf8(kvorum(&["status", "--admin", &cluster[0].url()]).stdout).unwrap();
-    assert!(printed.lines().any(|line| line == "format 5, protocol 7"), "{printed}");
+    assert!(printed.lines().any(|line| line == "format 6, protocol 8"), "{printed}");
 }

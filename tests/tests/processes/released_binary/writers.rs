@@ -1,8 +1,7 @@
 //! A load that remembers each reply: one writer for each node and database, with one request in flight.
 //!
 //! A writer sets, overwrites and deletes keys of its own, old ones too. It leaves a key alone once a write of it is in doubt, so a key
-//! may end in two states at most. In the strong database all writers also share counters, and lists and
-//! a queue if the nodes have collections.
+//! may end in two states at most. In the strong database all writers also share counters, lists and a queue.
 
 use super::queue::Queue;
 use kvorum_tests::load::NOT_DONE;
@@ -20,7 +19,7 @@ use std::time::{Duration, Instant};
 pub const AVAILABLE: usize = 0;
 pub const STRONG: usize = 1;
 
-/// Of counters, and of lists: enough that each side of a cut has the majority of some.
+/// Of counters, and of lists: enough that each node leads some.
 const SHARED_COUNT: usize = 16;
 /// Between two requests of a writer, so that the nodes have time for their own work.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -76,7 +75,6 @@ struct Writer {
     name: String,
     address: SocketAddr,
     database: usize,
-    has_lists: bool,
     client: Option<Client>,
     waits_since: Option<Instant>,
     progress: Arc<Progress>,
@@ -92,28 +90,13 @@ pub struct Writers {
 
 impl Writers {
     pub fn start(nodes: &[Node]) -> Writers {
-        let (has_lists, _) = until(PATIENCE, "it is known whether the nodes have collections", || {
-            match connect(nodes[0].listen, STRONG)?.ask(&["RPUSH", "probe", "a"]).unwrap() {
-                Reply::Integer(_) => Ok(true),
-                reply if reply.error().starts_with("ERR") => Ok(false),
-                reply => Err(format!("{reply:?}")),
-            }
-        });
         let mut writers = Writers { is_over: Arc::default(), progress: Vec::new(), threads: Vec::new() };
         for node in nodes {
             let both: [Arc<Progress>; 2] = Default::default();
             for (database, progress) in both.iter().cloned().enumerate() {
                 let (name, address, written) = (node.name.clone(), node.listen, Written::default());
-                let writer = Writer {
-                    name,
-                    address,
-                    database,
-                    has_lists,
-                    client: None,
-                    waits_since: None,
-                    progress,
-                    written,
-                };
+                let writer =
+                    Writer { name, address, database, client: None, waits_since: None, progress, written };
                 let is_over = writers.is_over.clone();
                 writers.threads.push(std::thread::spawn(move || writer.run(&is_over)));
             }
@@ -122,7 +105,7 @@ impl Writers {
         writers
     }
     /// How many writes these nodes have acknowledged in a database.
-    pub fn acknowledged(&self, nodes: Range<usize>, database: usize) -> u64 {
+    fn acknowledged(&self, nodes: Range<usize>, database: usize) -> u64 {
         self.progress[nodes].iter().map(|node| node[database].acknowledged.load(Ordering::Relaxed)).sum()
     }
     /// Waits until these nodes together have acknowledged `more` writes in a database.
@@ -205,11 +188,9 @@ impl Writer {
             let old = (turn * 7_919).checked_rem(self.written.keys[self.database].len());
             match (turn % 10, self.database) {
                 (0 | 1, STRONG) => self.add(&["INCR", &format!("counter:{shared}")], &request),
-                (2, STRONG) if self.has_lists => {
-                    self.add(&["RPUSH", &format!("list:{shared}"), &request], &request)
-                }
-                (7 | 8, STRONG) if self.has_lists => self.push_job(request),
-                (9, STRONG) if self.has_lists => self.pop_job(),
+                (2, STRONG) => self.add(&["RPUSH", &format!("list:{shared}"), &request], &request),
+                (7 | 8, STRONG) => self.push_job(request),
+                (9, STRONG) => self.pop_job(),
                 (3, _) => self.write(old, &request, Reply::Null),
                 (4, _) => self.write(old, &request, Reply::bulk(&request)),
                 _ => self.write(None, &request, Reply::bulk(&request)),

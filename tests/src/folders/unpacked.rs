@@ -1,23 +1,26 @@
 //! A copy of kept folders, with the nodes that run on it.
 
-use kvorum_tests::cluster_port::set_cluster_port;
-use kvorum_tests::folders::{Held, Place, claim_ports, data_of, unpack};
-use kvorum_tests::node::Node;
+use super::{Held, Place, claim_ports, data_of, unpack};
+use crate::cluster_port::set_cluster_port;
+use crate::node::Node;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
 /// A copy of folders, and what they must hold. The nodes come first, so that they end before their folders and ports go.
 pub struct Folders {
+    /// The members.
     pub nodes: Vec<Node>,
+    /// What they must hold.
     pub held: Held,
     dir: TempDir,
     _claim: Option<TcpListener>,
 }
 
 impl Folders {
+    /// Unpacks an archive, and reads the list beside it. No node runs yet.
     pub fn unpack(archive: &Path) -> Folders {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().expect("a temporary folder");
         unpack(archive, dir.path());
         let held = Held::read(&archive.with_extension("").with_extension("jsonl"));
         let places = &held.about.nodes;
@@ -30,6 +33,7 @@ impl Folders {
         };
         folders
     }
+    /// The same for the test data of that format and name.
     pub fn named(format: u32, name: &str) -> Folders {
         Folders::unpack(&data_of(format).join(format!("{name}.tar.gz")))
     }
@@ -46,6 +50,7 @@ impl Folders {
         }
         node
     }
+    /// Compares the list with what each node serves.
     pub fn check(&self) {
         self.nodes.iter().for_each(|node| self.held.check(node));
     }
@@ -65,6 +70,7 @@ impl Folders {
         }
         self.open();
     }
+    /// The path of a file or folder in the copy.
     pub fn folder(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
