@@ -10,7 +10,7 @@ const UNIT_TESTS: &[&str] =
 /// Binaries among them, whose tests no step builds.
 const BINARIES: &[&str] = &["native-server/src/main.rs", "native-server/src/bin", "tests/src/bin"];
 /// What `make process-test` runs.
-const INTEGRATION_TESTS: &[&str] = &["tests/tests", "tests/compat/rust"];
+const INTEGRATION_TESTS: &[&str] = &["tests/tests"];
 /// Files of the benchmarks that are built into integration tests.
 const BENCHMARKS: &[&str] =
     &["tests/peers/lsm-peers/src/engines/kvorum/driver.rs", "tests/peers/lsm-peers/src/workload.rs"];

@@ -13,20 +13,6 @@ pub fn newborn(site: &Site) -> Held {
     writer.held("One node with the default flags, stopped before anything was written.", &[node])
 }
 
-pub fn one_shard(site: &Site) -> Held {
-    let mut node = site.begin(&[SMALL, &["--partitions", "64"]].concat());
-    let mut writer = Writer::at(&node);
-    writer.all_kinds("old ");
-    writer.series("bulk/", 200, 12, 3_500);
-    wait_merged(&node);
-    writer.series("more/", 200, 2, 3_500);
-    writer.all_kinds("");
-    node.terminate();
-    let story =
-        "One node, durability always: compressed tables, one just flushed and a log, stopped by SIGTERM.";
-    writer.held(story, &[node])
-}
-
 pub fn two_shards_killed(site: &Site) -> Held {
     let flags = ["--partitions", "128", "--shards", "2", "--durability", "interval", "--resolve", "siblings"];
     let mut node = site.begin(&[SMALL, &flags].concat());
@@ -41,16 +27,6 @@ pub fn two_shards_killed(site: &Site) -> Held {
         "One node of two shards, durability interval, concurrent values, killed while it wrote.",
         &[node],
     )
-}
-
-pub fn sixteen_shards_memory(site: &Site) -> Held {
-    let flags = ["--partitions", "64", "--shards", "16", "--durability", "memory"];
-    let mut node = site.begin(&[SMALL, &flags].concat());
-    let mut writer = Writer::at(&node);
-    writer.all_kinds("");
-    writer.series("few/", 100, 1, 50);
-    node.kill();
-    writer.held("One node of 16 shards, durability memory, all data in the logs, killed when idle.", &[node])
 }
 
 /// A shard begins to keep checkpoints of its trees when it holds 64 MiB.
@@ -99,28 +75,6 @@ pub fn three_members(site: &Site) -> Held {
     }
     let story = "Three members, N=3, one of them of two shards. n3 was killed, the others wrote on and noted what it lacks, \
                  and were stopped by SIGTERM.";
-    writer.held(story, &nodes)
-}
-
-pub fn late_member_killed(site: &Site) -> Held {
-    let flags = ["--partitions", "64", "--n", "2", "--r", "1", "--w", "2"];
-    let mut nodes = vec![site.begin(&[SMALL, &flags].concat())];
-    site.join(&mut nodes, SMALL);
-    let mut writer = Writer::at(&nodes[1]);
-    writer.all_kinds("old ");
-    writer.series("bulk/", 500, 1, 100);
-    site.join(&mut nodes, &[SMALL, &["--shards", "4"]].concat());
-    nodes[1].kill();
-    writer.move_to(&nodes[0]);
-    writer.all_kinds("");
-    writer.held.wait_hints(&nodes[0]);
-    let (first, third) = nodes.split_at_mut(2);
-    writer.series_cut_off("cut off/", || {
-        third[0].kill();
-        first[0].kill();
-    });
-    let story = "Three members, N=2. n3 joined when there was data. n2 was killed, the others kept hints for it, and were \
-                 killed while they wrote.";
     writer.held(story, &nodes)
 }
 

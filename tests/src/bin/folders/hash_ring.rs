@@ -44,7 +44,7 @@ pub fn learner_killed(site: &Site) -> Held {
         nodes.iter_mut().for_each(Node::kill);
         let story = "Three members on a hash ring with 128 tokens each. n4 joined, and hung as a learner when it had some \
                      of its partitions. The others wrote on. All were killed.";
-        Ok(writer.held(story, &nodes).with_proof(move_proof(&nodes, true)?))
+        Ok(writer.held(story, &nodes).with_proof(move_proof(&nodes)?))
     })
 }
 

@@ -31,9 +31,8 @@ pub fn killed_during_copy(site: &Site) -> Held {
         nodes[2].kill();
         wait_down(&writer.held, &nodes[0], "n3");
         writer.held.change(&nodes[0], 0, "written while n3 was down");
-        // From format 4 on, the pages of a copy reach the disk only with their memtable, so it must fill several.
-        let (count, rounds) = if site.format >= 4 { (100, 3) } else { (30, 4) };
-        writer.series("bulk/", count, rounds, 60_000);
+        // The pages of a copy reach the disk only with their memtable, so it must fill several.
+        writer.series("bulk/", 100, 3, 60_000);
         let before = journal_of(&nodes[2])?.applied;
         freeze_when(&nodes[..2], "the steps that n3 lacks are dropped", || {
             let others = [journal_of(&nodes[0])?, journal_of(&nodes[1])?];
@@ -44,21 +43,18 @@ pub fn killed_during_copy(site: &Site) -> Held {
         nodes[2].spawn(&[]);
         freeze_when(&nodes[2..], "the copy is under way or over", || match journal_of(&nodes[2])? {
             journal if journal.applied > before + 1 => Ok(()),
-            journal if journal.copied_count > 0 && (site.format < 4 || journal.copied_bytes > 0) => Ok(()),
+            journal if journal.copied_count > 0 && journal.copied_bytes > 0 => Ok(()),
             journal => Err(format!("{journal:?}")),
         });
         nodes.iter_mut().for_each(Node::kill);
         let (source, copier) = (journal_of(&nodes[0])?, journal_of(&nodes[2])?);
-        let mut found = proof(&[
+        let found = proof(&[
             (copier.is_copying.into(), "copies under way at n3"),
             (copier.copied_count, "records that it has copied"),
             (source.record_count.saturating_sub(copier.copied_count), "that it has yet to copy"),
             (copier.record_count, "old records beside them"),
+            (copier.copied_bytes as usize, "bytes that its state names"),
         ])?;
-        if site.format >= 4 {
-            found +=
-                &format!("; {}", proof(&[(copier.copied_bytes as usize, "bytes that its state names")])?);
-        }
         let story = "Three members in the mode redis. n3 had missed more steps than the others keep. All \
                      were killed while it copied database 0.";
         Ok(writer.held(story, &nodes).with_proof(found))

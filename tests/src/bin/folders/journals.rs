@@ -47,55 +47,6 @@ pub fn collections(site: &Site) -> Held {
     writer.held(story, &[node])
 }
 
-pub fn single_killed(site: &Site) -> Held {
-    let mut node = site.begin(&["--partitions", "64", "--shards", "2", "--mode", "strong", "--single"]);
-    let mut writer = Writer::at(&node);
-    writer.strong_keys("");
-    writer.collections("");
-    writer.rare_collections("");
-    writer.across_slots();
-    writer.users();
-    writer.channel_users();
-    writer.series_cut_off("cut off/", || node.kill());
-    let Stored { journals, forms, .. } = Stored::of(&node).expect("it has ended");
-    assert_eq!(journals.keys().filter(|(_, keyspace)| *keyspace == 0).count(), 1, "{journals:?}");
-    assert!(forms.len() == FORM_COUNT && forms.iter().all(|form| form.is_in_log), "{forms:?}");
-    let story = "One node whose keyspace 0 is single, with collections and rules about channels. All data is in the log. \
-                 Killed while it wrote.";
-    writer.held(story, &[node])
-}
-
-pub fn lagging_owner(site: &Site) -> Held {
-    // The steps that are kept for others take at most a tenth of the disk.
-    let mut nodes = three(site, &["--disk-max", "48M"]);
-    let mut writer = Writer::at(&nodes[0]);
-    fill(&mut writer, &nodes[0]);
-    writer.held.wait_whole(&mut nodes);
-    nodes[2].kill();
-    wait_down(&writer.held, &nodes[0], "n3");
-    writer.held.change(&nodes[0], 1, "written while n3 was down");
-    writer.series("{bulk}/", 4, 25, 60_000);
-    writer.select(2);
-    writer.held.change(&nodes[1], 2, "written while n3 was down");
-    writer.collections("late:");
-    let lag = || {
-        let [n1, n2, n3] = &Stored::of_all(&nodes)?[..] else { unreachable!("there are three") };
-        let behind = n1.journals.iter().filter(|(id, own)| n3.journal(**id).applied < own.applied);
-        let (kept, dropped): (Vec<_>, Vec<_>) = behind.partition(|(id, own)| {
-            let reaches = |other: Journal| other.applied - other.kept_count <= n3.journal(**id).applied;
-            reaches(**own) || reaches(n2.journal(**id))
-        });
-        proof(&[
-            (kept.len(), "journals in which n3 is behind, and the steps that it lacks are kept"),
-            (dropped.len(), "in which they are gone"),
-        ])
-    };
-    let found = freeze_when(&nodes[..2], "steps that n3 lacks are dropped", lag);
-    nodes.iter_mut().for_each(Node::kill);
-    let story = "Three members with collections. n3 was killed and has missed steps. The others were killed when idle.";
-    writer.held(story, &nodes).with_proof(found)
-}
-
 pub fn killed_under_load(site: &Site) -> Held {
     until_caught(site, |site| {
         let mut nodes = three(site, &[]);
@@ -204,14 +155,8 @@ pub fn backup_folder(site: &Site) -> Held {
     let held = back_up(site, &site.root.join("backup").display().to_string(), fill_for_backup).0;
     let manifest = std::fs::read(site.root.join("backup/manifest.json")).expect("it has a manifest");
     let manifest: serde_json::Value = serde_json::from_slice(&manifest).expect("it is JSON");
-    // A backup names the oldest format that reads it, and format 4 has not changed that of collections.
-    assert_eq!(manifest["format"], site.format.min(3), "{manifest}");
-    held
-}
-
-pub fn backup_stream(site: &Site) -> Held {
-    let (held, stream) = back_up(site, "-", fill_for_backup);
-    std::fs::write(site.root.join("backup"), stream).expect("the file can be written");
+    // A backup names the oldest format that reads it.
+    assert_eq!(manifest["format"], 3, "{manifest}");
     held
 }
 

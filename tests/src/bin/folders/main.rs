@@ -38,24 +38,15 @@ type Make = fn(&Site) -> Held;
 /// different hundreds are tested side by side. Lone nodes and backups are tested at other ports.
 const ALL: &[(&str, u16, Make)] = &[
     ("newborn", 0, available::newborn),
-    ("one-shard", 0, available::one_shard),
     ("two-shards-killed", 0, available::two_shards_killed),
-    ("sixteen-shards-memory", 0, available::sixteen_shards_memory),
     ("checkpoint-killed", 0, available::checkpoint_killed),
     ("three-members", 1, available::three_members),
-    ("late-member-killed", 2, available::late_member_killed),
     ("hints-only", 3, available::hints_only),
-    ("strong-tables", 0, strong::strong_tables),
-    ("strong-killed", 0, strong::strong_killed),
     ("strong-members-killed", 4, strong::strong_members_killed),
     ("members-left", 5, strong::members_left),
     ("collections", 0, journals::collections),
-    ("single-killed", 0, journals::single_killed),
-    ("lagging-owner", 6, journals::lagging_owner),
     ("killed-under-load", 7, journals::killed_under_load),
     ("stopped-during-move", 8, moving::stopped_during_move),
-    ("half-upgraded", 9, upgrading::half_upgraded),
-    ("killed-during-import", 0, upgrading::killed_during_import),
     ("upgraded", 0, upgrading::upgraded),
     ("ring-structures", 0, modes::ring_structures),
     ("redis-killed", 0, modes::redis_killed),
@@ -75,17 +66,12 @@ const ALL: &[(&str, u16, Make)] = &[
     ("requests", 8, journals::requests),
     ("waiting-move", 4, moving::waiting_move),
     ("upgraded-but-one", 9, upgrading::upgraded_but_one),
-    ("backups/three-members", 0, strong::backup),
     ("backups/collections", 0, journals::backup_folder),
-    ("backups/collections-stream", 0, journals::backup_stream),
     ("backups/ring-structures", 0, modes::ring_backup),
     ("backups/redis-stream", 0, modes::redis_backup_stream),
     ("backups/hash-ring", 0, hash_ring::backup),
     ("backups/sharded", 0, sharding::backup),
 ];
-
-/// These show the upgrade from format 1, so only format 2 has them.
-const ONLY_OF_FORMAT_2: [&str; 2] = ["half-upgraded", "killed-during-import"];
 
 /// Each format from 1 on has a thousand ports below this one. Tests and the system give out those above it.
 const PORTS_END: u16 = 22_000;
@@ -111,10 +97,6 @@ fn main() {
     let (binary, format) = (binary(), format_of_binary());
     for &(name, hundred, make) in ALL {
         if !names.is_empty() && !names.iter().any(|wanted| wanted == name) {
-            continue;
-        }
-        if ONLY_OF_FORMAT_2.contains(&name) && format != 2 {
-            kvorum_tests::say(format!("{name} is left out: only format 2 has it."));
             continue;
         }
         let ports = PORTS_END - 1_000 * format as u16 + 100 * hundred;

@@ -5,31 +5,13 @@ use crate::site::{SMALL, Site, done, wait_down};
 use crate::stored::{JournalId, Stored};
 use crate::strong::three;
 use crate::writer::Writer;
-use kvorum_tests::folders::{Held, pack, unpack};
-use kvorum_tests::node::{Node, PATIENCE};
-use kvorum_tests::wait::until;
+use kvorum_tests::folders::Held;
+use kvorum_tests::node::Node;
 use rustix::process::Signal;
-use serde::Deserialize;
-use std::collections::BTreeSet;
 
 /// A quarter of the partitions that the fourth member gets.
 const SOME: usize = 12;
 
-/// Out of `GET /status`.
-#[derive(Deserialize)]
-struct Ring {
-    partitions: Vec<Partition>,
-}
-
-#[derive(Deserialize)]
-struct Partition {
-    id: u16,
-    /// Its owners after the move; none if it does not move.
-    #[serde(default)]
-    next: Vec<String>,
-}
-
-/// Works with a binary of format 1 too, and writes no collections then.
 pub fn stopped_during_move(site: &Site) -> Held {
     until_caught(site, |site| {
         let mut nodes = three(site, &[]);
@@ -39,9 +21,7 @@ pub fn stopped_during_move(site: &Site) -> Held {
         writer.all_kinds("");
         writer.strong_kinds("");
         writer.series("bulk/", 80, 1, 50);
-        if site.format >= 2 {
-            writer.collections("");
-        }
+        writer.collections("");
         join_and_hang(site, &mut nodes);
         wait_down(&writer.held, &nodes[0], "n4");
         writer.held.change_all(&nodes[0], "written during the move");
@@ -52,7 +32,7 @@ pub fn stopped_during_move(site: &Site) -> Held {
         nodes[3].signal(Signal::CONT);
         nodes[3].terminate();
 
-        let found = move_proof(&nodes, site.format >= 4)?;
+        let found = move_proof(&nodes)?;
         let story = "Three members with strong keys. n4 joined and hung when it had some of its partitions. The others wrote \
                      on. All were stopped by SIGTERM.";
         Ok(writer.held(story, &nodes).with_proof(found))
@@ -94,10 +74,10 @@ pub fn join_and_hang(site: &Site, nodes: &mut Vec<Node>) {
 }
 
 /// Proves that the folders are in the middle of the move to n4, and that n4 is a learner or is none.
-pub fn move_proof(nodes: &[Node], is_learning: bool) -> Result<String, String> {
+pub fn move_proof(nodes: &[Node]) -> Result<String, String> {
     let first = Stored::of(&nodes[0])?;
     let (old, new) = (first.strong(), Stored::of(&nodes[3])?.strong());
-    let moving = if first.decided.is_some() { first.moving() } else { moving_partitions(&nodes[0]) };
+    let moving = first.moving();
     let (arrived, awaited): (Vec<JournalId>, Vec<_>) =
         old.iter().filter(|(partition, _)| moving.contains(partition)).partition(|id| new.contains(*id));
     let found = proof(&[
@@ -107,21 +87,5 @@ pub fn move_proof(nodes: &[Node], is_learning: bool) -> Result<String, String> {
     ])?;
     let found = format!("{found}; n4 is a learner: {}", first.topology().is_learning);
     // The writes during the move may have begun a few journals.
-    if awaited.len() < SOME || first.topology().is_learning != is_learning { Err(found) } else { Ok(found) }
-}
-
-/// For a folder whose topology has no file of its own. Asks a copy of the folder. Alone it cannot change the topology.
-fn moving_partitions(node: &Node) -> BTreeSet<u16> {
-    let dir = tempfile::tempdir().expect("a temporary folder");
-    let (mut copy, archive) = (Node::new(dir.path(), &node.name, &[]), dir.path().join("copy.tar.gz"));
-    (copy.listen, copy.admin, copy.peer) = (node.listen, node.admin, node.peer);
-    pack(node.data.parent().expect("it is in a directory"), &archive);
-    unpack(&archive, dir.path());
-    copy.spawn(&[]);
-    let ring = || match Held::default().status::<Ring>(&copy)?.partitions {
-        partitions if partitions.is_empty() => Err("it has none".into()),
-        partitions => Ok(partitions),
-    };
-    let partitions = until(PATIENCE, "the copy tells its topology", ring).0;
-    partitions.iter().filter(|partition| !partition.next.is_empty()).map(|partition| partition.id).collect()
+    if awaited.len() < SOME || !first.topology().is_learning { Err(found) } else { Ok(found) }
 }

@@ -9,7 +9,7 @@ use kvorum_core::lsm::{BlockCache, Db, Lookup, Options, ScanRange};
 use kvorum_core::message::{Ballot, Step, StepId, Summary};
 use kvorum_core::ring::Topology;
 use kvorum_core::storage::{FileStorage, Shadow};
-use kvorum_core::value::{Held, Kind, Phase, RECORD_MARK, element_in, is_flush, is_oversized, key_in};
+use kvorum_core::value::{Held, Kind, Phase, element_in, is_flush, is_oversized, key_in};
 use kvorum_tests::node::Node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -96,8 +96,6 @@ pub struct Stored {
     /// For each string of over 16 MiB, whether the record of its key is in no table yet.
     pub long_strings: Vec<bool>,
     pub journals: BTreeMap<JournalId, Journal>,
-    /// The registers of format 1, by their keys.
-    pub registers: BTreeMap<JournalId, BTreeMap<Bytes, Bytes>>,
     pub forms: BTreeSet<Form>,
     pub has_checkpoint: bool,
     /// Records of the changes since that checkpoint.
@@ -124,10 +122,10 @@ impl Stored {
     pub fn journal(&self, id: JournalId) -> Journal {
         self.journals.get(&id).copied().unwrap_or_default()
     }
-    /// The partitions and keyspaces of which it has strong keys, in either form.
+    /// The partitions and keyspaces of which it has strong keys.
     pub fn strong(&self) -> BTreeSet<JournalId> {
         let begun = self.journals.iter().filter(|(_, journal)| journal.applied > 0);
-        begun.map(|(id, _)| id).chain(self.registers.keys()).copied().collect()
+        begun.map(|(id, _)| id).copied().collect()
     }
 
     /// The partitions that move to other owners.
@@ -168,9 +166,6 @@ impl Stored {
     fn note(&mut self, key: &Bytes, record: &Bytes, is_in_log: bool) -> Result<(), Box<dyn Error>> {
         let id = |at: usize| (u16::from_be_bytes([key[at], key[at + 1]]), key[at + 2]);
         match key[..] {
-            [1, ..] if record.first() == Some(&RECORD_MARK) => {
-                self.registers.entry(id(1)).or_default().insert(key.slice(8..), record.clone());
-            }
             [2, _, _, _, copy, ..] => {
                 *self.record_counts.entry((id(1), copy)).or_default() += 1;
                 if key_in(&key[5..]).is_some() {

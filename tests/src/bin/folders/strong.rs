@@ -32,37 +32,6 @@ pub fn three(site: &Site, flags: &[&str]) -> Vec<Node> {
     nodes
 }
 
-pub fn strong_tables(site: &Site) -> Held {
-    let mut node = site.begin(&[SMALL, &["--partitions", "64", "--shards", "2"]].concat());
-    let mut writer = Writer::at(&node);
-    writer.users();
-    fill(&mut writer, &node);
-    writer.series("{bulk}/", 40, 2, 3_500);
-    writer.series("bulk/", 200, 12, 3_500);
-    wait_merged(&node);
-    writer.held.change_all(&node, "written over a table");
-    writer.strong_keys("");
-    node.terminate();
-    let story = "One node of two shards, five keyspaces and users. Strong keys are in merged tables and in the log. Stopped \
-                 by SIGTERM.";
-    writer.held(story, &[node])
-}
-
-pub fn strong_killed(site: &Site) -> Held {
-    let mut node = site.begin(&["--partitions", "128", "--shards", "4", "--mode", "strong"]);
-    let mut writer = Writer::at(&node);
-    writer.strong_keys("");
-    writer.select(1);
-    writer.strong_kinds("");
-    assert_eq!(node.metric("kvorum_lsm_sstables"), 0.0, "all data is in the logs");
-    writer.users();
-    writer.require_login();
-    writer.series_cut_off("cut off/", || node.kill());
-    let story = "One node of four shards whose keyspace 0 is strong too, with users and `default` off. All data is in the \
-                 logs. Killed while it wrote.";
-    writer.held(story, &[node])
-}
-
 pub fn strong_members_killed(site: &Site) -> Held {
     let zones = ["east", "west", "west"];
     let mut nodes = three(site, &[]);
@@ -117,20 +86,6 @@ pub fn members_left(site: &Site) -> Held {
     let story = "Three members with strong keys became five. n1 was drained, n4 was killed and removed. The others were \
                  stopped by SIGTERM.";
     writer.held(story, &nodes)
-}
-
-pub fn backup(site: &Site) -> Held {
-    let write = |writer: &mut Writer, node: &Node| {
-        fill(writer, node);
-        writer.keyspaces(node, &["alter 0 --w 3 --r 1"]);
-        // One partition of several pages.
-        writer.series("{bulk}/", 400, 1, 3_500);
-        writer.select(0);
-        writer.series("bulk/", 300, 2, 100);
-        writer.users();
-        "A backup of three members with five keyspaces, users and `default` off."
-    };
-    back_up(site, &site.root.join("backup").display().to_string(), write).0
 }
 
 /// Runs `kvorum backup TARGET` against three members with `default` off, and returns its output too. `write` makes their keys and

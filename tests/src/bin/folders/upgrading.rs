@@ -1,5 +1,4 @@
-//! Folders on their way from format 1, whose strong keys are registers, from format 2, without trees, and
-//! from the format before, with its peer protocol.
+//! Folders on their way from format 2, without trees, and from the format before, with its peer protocol.
 
 use crate::catch::{freeze_when, proof, until_caught};
 use crate::moving::{join_and_hang, move_proof};
@@ -35,94 +34,6 @@ fn upgrade(site: &Site, node: &mut Node) {
     node.spawn(&[]);
 }
 
-/// How many registers of `current` are missing or different in `behind`.
-fn missed_count(behind: &Stored, current: &Stored) -> usize {
-    let all = current.registers.iter().flat_map(|(id, keys)| keys.iter().map(move |entry| (id, entry)));
-    all.filter(|(id, (key, record))| behind.registers.get(id).and_then(|keys| keys.get(*key)) != Some(record))
-        .count()
-}
-
-pub fn half_upgraded(site: &Site) -> Held {
-    let (mut nodes, mut writer) = former_cluster(site);
-    for index in 0..2 {
-        upgrade(site, &mut nodes[index]);
-        writer.held.wait_whole(&mut nodes);
-    }
-    writer.held.change_all(&nodes[2], "written through the older build");
-    writer.held.wait_whole(&mut nodes);
-    nodes[0].terminate();
-    wait_down(&writer.held, &nodes[1], "n1");
-    writer.held.change_all(&nodes[1], "written while n1 was down");
-    let status: Status = writer.held.status(&nodes[1]).expect("it tells its status");
-    assert_eq!(status.protocol, None, "the members have not switched");
-    for node in &mut nodes[1..] {
-        node.terminate();
-    }
-    let stored = Stored::of_all(&nodes).expect("they have ended");
-    assert_eq!(
-        stored.iter().map(|it| (it.format, it.journals.len())).collect::<Vec<_>>(),
-        [(2, 0), (2, 0), (1, 0)]
-    );
-    let found =
-        proof(&[(missed_count(&stored[0], &stored[1]), "registers of n2 that n1 lacks or has otherwise")]);
-    let story = "Three members of commit 8a31f71. n1 and n2 were upgraded, so n3 has format 1 and strong keys are still \
-                 registers. n1 was stopped and has missed changes. Then the others were stopped by SIGTERM.";
-    writer.held(story, &nodes).with_proof(found.expect("n1 was down"))
-}
-
-pub fn killed_during_import(site: &Site) -> Held {
-    until_caught(site, |site| {
-        let (mut nodes, mut writer) = former_cluster(site);
-        // The import of each takes several steps.
-        for series in ["{large}/", "{larger}/"] {
-            writer.series(series, 30, 1, 35_000);
-        }
-        for index in 0..2 {
-            upgrade(site, &mut nodes[index]);
-            writer.held.wait_whole(&mut nodes);
-        }
-        nodes[2].terminate();
-        wait_down(&writer.held, &nodes[0], "n3");
-        writer.held.change_all(&nodes[0], "written while n3 was down");
-        nodes[2].binary = site.binary.into();
-        nodes[2].spawn(&[]);
-        freeze_when(&nodes, "the import is under way or over", || {
-            let stored = Stored::of(&nodes[0])?;
-            let is_over = stored.strong().iter().all(|id| stored.journal(*id).is_imported);
-            if is_over { Ok(String::new()) } else { progress(&[stored]) }
-        });
-        nodes.iter_mut().for_each(Node::kill);
-        let mut stored = Stored::of_all(&nodes)?;
-        let found = progress(&stored)?;
-        let begun: Vec<_> = stored.iter().flat_map(|owner| owner.journals.keys().copied()).collect();
-        stored[0].registers.retain(|id, _| !begun.contains(id));
-        let missed = missed_count(&stored[2], &stored[0]);
-        let found =
-            found + "; " + &proof(&[(missed, "registers among those that n3 lacks or has otherwise")])?;
-        let story = "Three members of commit 8a31f71 were upgraded one by one. n3, the last, had missed changes. All were \
-                     killed at once while they imported their registers into journals.";
-        Ok(writer.held(story, &nodes).with_proof(found))
-    })
-}
-
-/// Counts the journals by how far the furthest of these owners has imported them.
-fn progress(owners: &[Stored]) -> Result<String, String> {
-    let (mut imported, mut begun, mut waiting) = (0, 0, 0);
-    for id in owners[0].strong() {
-        let furthest = owners.iter().map(|owner| owner.journal(id)).max_by_key(|journal| journal.applied);
-        match furthest.unwrap_or_default() {
-            journal if journal.is_imported => imported += 1,
-            journal if journal.applied > 0 => begun += 1,
-            _ => waiting += 1,
-        }
-    }
-    proof(&[
-        (imported, "journals that are imported"),
-        (begun, "imported in part"),
-        (waiting, "still only registers"),
-    ])
-}
-
 pub fn half_upgraded_during_move(site: &Site) -> Held {
     until_caught(site, |site| {
         let mut nodes = former_nodes(site);
@@ -147,7 +58,7 @@ pub fn half_upgraded_during_move(site: &Site) -> Held {
 
         let stored = Stored::of_all(&nodes)?;
         // Learners need peer protocol 6.
-        let found = format!("{}; {}", gate_proof(site, &stored), move_proof(&nodes, site.format > 4)?);
+        let found = format!("{}; {}", gate_proof(site, &stored), move_proof(&nodes)?);
         let story = "Three members of the format before. n1 and n2 were upgraded. n3 was killed and has missed \
                      changes, so the cluster is still at the former peer protocol. n4 joined, and all were killed \
                      when it had some of its partitions.";
