@@ -368,7 +368,7 @@ mod tests {
             moved: 341,
             most_held: 700,
             at_risk,
-            token: None,
+            token: String::new(),
             disks: Vec::new(),
             no_room: None,
         };
