@@ -24,13 +24,14 @@ keeps three copies of a key. All nine Valkeys sync each write, Kvrocks does not 
   They pick at random among {ring.KEY_COUNT:,} keys, which are spread over the slots and exist before the first round.
   Values are 3 random bytes. `MGET` picks among {ring.KEY_COUNT // 10:,} hash tags.
   BullMQ has one hash tag, and asks its master.
-- **The strong cluster** is `--mode strong`, at its port for cluster clients. **The available cluster** is the default mode, at its
-  ordinary port. Their nodes have `{" ".join(ring.FLAGS)}`.
+- **The strong cluster** is `--mode strong`, at its port for cluster clients. **The available cluster** is the default mode, at
+  its ordinary port. Their nodes have `{" ".join(ring.FLAGS)}`.
 - **A round** of a command lasts {ring.ROUND_SECS:g} seconds on three nodes, and longer in proportion on more.
   A warm-up comes before the first. An error reply or a missing key fails the run."""
 MORE_NODES = f"""\
-CPU time of all servers for one request, with {ring.CONNECTIONS_EACH} connections to each node. At each size the two clusters of Kvorum take
-turns with as many Valkeys. Those form a cluster without replicas, so they sync one copy of a write where Kvorum syncs three.
+CPU time of all servers for one request, with {ring.CONNECTIONS_EACH} connections to each node.
+At each size the two clusters of Kvorum take turns with as many Valkeys.
+Those form a cluster without replicas, so they sync one copy of a write where Kvorum syncs three.
 They are there for the last column: they show what more processes on the same cores change by themselves."""
 
 

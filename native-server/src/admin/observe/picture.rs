@@ -66,7 +66,7 @@ pub async fn first_message(Pictures { admin, hub, .. }: &Pictures) -> Value {
 async fn whole(Pictures { admin, hub, differing, previews }: &Pictures, asked: &Asked) -> Value {
     let view = admin.shared.view();
     let view = view.as_deref();
-    let places = view.map(|view| Places::of(view)).unwrap_or_default();
+    let places = view.map(Places::of).unwrap_or_default();
     let asked_key = asked.key.as_deref().map(|key| (KeyspaceId(asked.keyspace), key));
     let shards = admin.pictures(asked_key).await;
     let node = match view {

@@ -318,7 +318,7 @@ impl Peers {
 
     /// The stores of the members that have all broadcasts of this thread, or the report of their loss.
     pub fn confirmed_stores(&self, cx: &Context<'_>) -> Vec<u64> {
-        let members = cx.view.as_deref().into_iter().flat_map(|view| others(view));
+        let members = cx.view.as_deref().into_iter().flat_map(others);
         let confirmed = members.filter(|it| self.bulk.to(it.id).is_some_and(Link::has_confirmed_broadcasts));
         confirmed.map(|member| member.store).collect()
     }
