@@ -25,7 +25,7 @@ mod wait;
 mod cluster_client;
 pub mod library_fence;
 
-pub mod libraries;
+mod libraries;
 
 mod task;
 
@@ -55,6 +55,10 @@ pub use error::{
     unknown_subcommand, wrong_arity,
 };
 pub use keyspace::{AllKeys, route_all_keys, script_call};
+pub use libraries::{
+    ChangeId, Changer, Input as ChangerInput, LibraryCommand, LibraryRequest, LibrarySource, MemberEpoch,
+    Output as ChangerOutput,
+};
 pub use mode_advice::without_mode_advice;
 pub use publication::{Publication, begin_answer};
 pub use queue::Queued;

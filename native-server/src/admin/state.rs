@@ -7,8 +7,7 @@ pub mod usage;
 
 use crate::reactor::Shared;
 use crate::shared::access::Actor;
-use kvorum_core::command::CommandError;
-use kvorum_core::command::libraries::LibraryRequest;
+use kvorum_core::command::{CommandError, LibraryRequest};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use tokio::sync::{Mutex, Semaphore, mpsc, oneshot, watch};

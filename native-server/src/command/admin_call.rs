@@ -7,7 +7,7 @@ use super::client::ListedClient;
 use crate::host::resp::{OwnedArgs, Protocol};
 use crate::shared::access::{Actor, Change, Credentials, Login, LoginError};
 use bytes::Bytes;
-use kvorum_core::command::libraries::LibraryRequest;
+use kvorum_core::command::LibraryRequest;
 use kvorum_core::value::EventClasses;
 use std::collections::BTreeMap;
 

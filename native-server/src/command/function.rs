@@ -9,8 +9,8 @@ use super::session::Session;
 use super::table::Spec;
 use crate::host::resp::{Args, Replies};
 use bytes::Bytes;
-use kvorum_core::command::libraries::{LibraryCommand, LibraryRequest};
 use kvorum_core::command::matching::Matching;
+use kvorum_core::command::{LibraryCommand, LibraryRequest};
 use kvorum_core::ring::{Function, Libraries, Library};
 
 const NO_DUMP: &str = "Kvorum does not read or write the RDB format; copy the code of FUNCTION LIST WITHCODE with \

@@ -14,8 +14,10 @@ pub(crate) use stand_in::StandIn;
 use super::Workload;
 use super::context::{Context, Pending};
 use crate::base::{BTreeMap, KeyspaceId, Micros, Random};
-use crate::command::libraries::{ChangeId, Changer, Input, LibraryCommand, LibraryRequest, Output};
-use crate::command::library_fence;
+use crate::command::{
+    ChangeId, Changer, ChangerInput as Input, ChangerOutput as Output, LibraryCommand, LibraryRequest,
+    library_fence,
+};
 use crate::control::Setting;
 use crate::data::{Op, Reply, Request};
 use crate::node;

@@ -10,8 +10,10 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
-use kvorum_core::command::libraries::{ChangeId, Changer, Input, LibraryCommand, LibraryRequest, Output};
-use kvorum_core::command::{err, no_member, not_done};
+use kvorum_core::command::{
+    ChangeId, Changer, ChangerInput as Input, ChangerOutput as Output, LibraryCommand, LibraryRequest, err,
+    no_member, not_done,
+};
 use kvorum_core::control::{self, Setting};
 use std::collections::HashMap;
 use std::time::Duration;

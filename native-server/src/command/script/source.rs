@@ -3,7 +3,7 @@
 use super::lua::functions::{LOAD_TIME_MAX, compile};
 use crate::command::arguments::{CommandError, err, is};
 use bytes::Bytes;
-use kvorum_core::command::libraries::LibrarySource;
+use kvorum_core::command::LibrarySource;
 use kvorum_core::ring::{LIBRARY_BYTES_MAX, Library, LibraryError};
 
 const INVALID: &str = "Invalid library metadata";

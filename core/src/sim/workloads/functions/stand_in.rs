@@ -3,7 +3,7 @@
 //! `writeN` stores a [`Run`] in its key, and `readN` has the flag `no-writes`. Both answer with their own run, and with the
 //! one that the key held. So a call shows what it has run even if its client never got an answer.
 
-use crate::command::libraries::LibrarySource;
+use crate::command::LibrarySource;
 use crate::data::{Op, call_from_script};
 use crate::ring::{Function, Libraries, Library, SameSlot};
 use crate::sim::checkers::Code;
