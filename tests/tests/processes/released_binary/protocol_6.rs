@@ -4,14 +4,13 @@
 use super::writers::{Writers, connect};
 use super::{assert_nothing_lost, released, wait_gate_open, wait_status_line};
 use kvorum_tests::cluster::Status;
+use kvorum_tests::conversation::send;
 use kvorum_tests::folders::{Folders, Held};
-use kvorum_tests::load::NOT_DONE;
 use kvorum_tests::node::{Node, PATIENCE, binary};
 use kvorum_tests::peer::{released_hello, say_to};
 use kvorum_tests::problems::wait_logged;
 use kvorum_tests::wait::until;
 use rustix::process::Signal;
-use std::time::{Duration, Instant};
 
 /// The index of the member of format 4.
 const DOWN: usize = 2;
@@ -57,21 +56,22 @@ fn change_strong_keys(folders: &mut Folders, text: &str) {
     folders.held.rows.extend(strong.rows);
 }
 
-/// Tries reads and writes of each database for three seconds, in which the node must stay at protocol 6.
+/// Tries reads and writes of each database side by side, because each waits for the whole `--request-time`.
 fn assert_serves_no_key(node: &Node, held: &Held) {
     let protocol = || until(PATIENCE, "it tells its status", || Status::of(&node.url())).0.protocol;
     assert_eq!(protocol(), Some(6));
-    let began = Instant::now();
-    while began.elapsed() < Duration::from_secs(3) {
-        for keyspace in &held.keyspaces {
+    let mut sent = Vec::new();
+    for keyspace in &held.keyspaces {
+        for command in ["GET fruit", "SET refused 1", "EXISTS fruit"] {
             let mut client = connect(node.listen, keyspace.id.into()).unwrap();
-            for command in [&["GET", "fruit"][..], &["SET", "refused", "1"], &["EXISTS", "fruit"]] {
-                let reply = client.ask(command).unwrap();
-                let is_not_done = NOT_DONE.iter().any(|code| reply.error().starts_with(code));
-                assert!(is_not_done, "{command:?} in database {} at protocol 6: {reply:?}", keyspace.id);
-            }
+            send(&mut client, command);
+            sent.push((client, format!("{command} in database {}", keyspace.id)));
         }
-        std::thread::sleep(Duration::from_millis(100));
+    }
+    for (mut client, what) in sent {
+        let reply = client.receive().unwrap();
+        let error = reply.error();
+        assert!(error.starts_with("TRYAGAIN") && error.contains("older peer protocol"), "{what}: {reply:?}");
     }
     assert_eq!(protocol(), Some(6));
 }
