@@ -1,6 +1,6 @@
 //! Folders and a backup with strong keys, more keyspaces, users, and members that have left.
 
-use crate::site::{SMALL, Site, done, wait_down, wait_merged};
+use crate::site::{SMALL, Site, done, wait_down};
 use crate::writer::Writer;
 use kvorum_tests::folders::{Held, Place};
 use kvorum_tests::node::{Node, PATIENCE};

@@ -4,10 +4,9 @@ use crate::catch::{freeze_when, proof, until_caught};
 use crate::moving::{join_and_hang, move_proof};
 use crate::site::{SMALL, Site, wait_down};
 use crate::stored::Stored;
-use crate::strong::{fill, three};
+use crate::strong::three;
 use crate::writer::Writer;
 use kvorum_core::value::Kind;
-use kvorum_tests::cluster::Status;
 use kvorum_tests::folders::{Held, data_of, unpack};
 use kvorum_tests::node::Node;
 
@@ -16,16 +15,6 @@ fn former_nodes(site: &Site) -> Vec<Node> {
     let former = std::env::var_os("KVORUM_FORMER_BIN");
     let former = former.expect("KVORUM_FORMER_BIN names a kvorum of the format before");
     three(&Site { binary: former.as_ref(), ..*site }, &[])
-}
-
-/// The same with keys and users.
-fn former_cluster(site: &Site) -> (Vec<Node>, Writer) {
-    let nodes = former_nodes(site);
-    let mut writer = Writer::at(&nodes[0]);
-    fill(&mut writer, &nodes[0]);
-    writer.series("bulk/", 100, 1, 50);
-    writer.users();
-    (nodes, writer)
 }
 
 fn upgrade(site: &Site, node: &mut Node) {
