@@ -12,6 +12,9 @@ use std::time::Duration;
 use ureq::RequestBuilder;
 use ureq::tls::TlsConfig;
 
+/// The advice for a node that lacks a route, a parameter or a field of its answer.
+const UPGRADE_IT: &str = "if it runs an older version of kvorum, upgrade it first";
+
 /// No answer takes longer.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 /// Longest answer: a status of many partitions, a value.
@@ -52,7 +55,7 @@ impl Answer {
     /// The same, as the JSON that it is.
     pub fn read<T: for<'a> Deserialize<'a>>(self) -> Result<T, String> {
         serde_json::from_slice(&self.done()?)
-            .map_err(|error| format!("the node's answer cannot be read: {error}"))
+            .map_err(|error| format!("the node's answer cannot be read ({error}): {UPGRADE_IT}"))
     }
     /// The word for what was wrong, if the node gave one.
     pub fn code(&self) -> Option<String> {
@@ -69,8 +72,7 @@ impl Answer {
     }
     /// The refusal for a node that lacks `what`. Its status is 400, so that no caller takes it for a missing key, or tries again.
     fn lacking(what: &str) -> Answer {
-        let message =
-            format!("the node does not know {what}: if it runs an older version of kvorum, upgrade it first");
+        let message = format!("the node does not know {what}: {UPGRADE_IT}");
         let body = serde_json::json!({ "code": "ERR", "message": message });
         Answer { status: 400, cursor: None, body: body.to_string().into_bytes() }
     }
@@ -305,6 +307,7 @@ mod tests {
                 "{problem}"
             );
         }
+        assert!(client.get("/scan?known=1").unwrap().read::<u8>().unwrap_err().contains("upgrade it"));
         let statuses = ["/scan?known=1", "/kv/absent", "/zone"].map(|path| client.get(path).unwrap().status);
         assert_eq!(statuses, [200, 404, 404]);
     }
