@@ -394,7 +394,7 @@ mod tests {
         let first = DataDir::open(dir.path(), 2, 7).unwrap();
         assert!(first.is_new);
         let node = fs::read_to_string(dir.path().join("node")).unwrap();
-        assert_eq!(node, "kvorum data folder, format 5\nstore 0000000000000007\nshards 2\n");
+        assert_eq!(node, "kvorum data folder, format 6\nstore 0000000000000007\nshards 2\n");
         let second = DataDir::open(dir.path(), 2, 8);
         assert!(second.unwrap_err().contains("another server runs"));
         drop(first);
