@@ -498,7 +498,7 @@ mod tests {
         let names = || std::fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name());
         let before: std::collections::BTreeSet<_> = names().collect();
         let refused = Engine::open(dir.path(), &small()).map(drop).unwrap_err();
-        assert_eq!(refused.to_string(), "CURRENT was written by format 6, this build reads 0 to 5");
+        assert_eq!(refused.to_string(), "CURRENT was written by format 7, this build reads 0 to 6");
         assert_eq!(names().collect::<std::collections::BTreeSet<_>>(), before);
         assert_eq!(std::fs::read(&current).unwrap(), bytes);
     }
