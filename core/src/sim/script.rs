@@ -51,7 +51,7 @@
 //! at TIME burst N                        they send so many writes at once
 //! at TIME work MILLISECONDS              one of them runs scripts that work for so long; 0 ends it
 //! at TIME turns MICROSECONDS             nodes gather their inputs for up to so long; 0 ends it
-//! at TIME protocol NODE NUMBER           from its next start on the node plays this build (8), or the release before (less)
+//! at TIME protocol NODE 5|6|7|8          from its next start on, it plays the release before (5), or this build
 //! at TIME fill N                         the steady clients write N keys of 2,000 random bytes, one every 2 ms
 //! at TIME size NODE BYTES                its disk has that size
 //! at TIME room NODE BYTES                another program leaves so many bytes of that disk for moves
@@ -79,6 +79,7 @@ mod action;
 mod text;
 mod word;
 
+pub(crate) use action::RELEASE_BEFORE;
 pub use action::{Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Habit, NetworkRates, NodeIndex};
 pub use text::{ScriptError, ScriptProblem};
 

@@ -40,7 +40,7 @@ mod tests {
     #[test]
     fn the_gate_opens_after_the_last_node_and_an_earlier_raise_would_be_caught() {
         let lines = (0..3).map(|node| {
-            let (start, at) = (format!("at 0s protocol n{node} 7\nat 0s start n{node}\n"), 3 + 3 * node);
+            let (start, at) = (format!("at 0s protocol n{node} 5\nat 0s start n{node}\n"), 3 + 3 * node);
             format!(
                 "{start}at {at}s protocol n{node} 8\nat {at}s stop n{node} kill\nat {at}s start n{node}\n"
             )

@@ -6,7 +6,7 @@ use crate::base::{Micros, Random};
 use crate::message::Protocols;
 use crate::ring::Mode;
 use crate::sim::options::{FaultLevels, Level, Options};
-use crate::sim::script::{Action, Line, NodeIndex, Script};
+use crate::sim::script::{Action, Line, NodeIndex, RELEASE_BEFORE, Script};
 use crate::version::Resolve;
 use alloc::vec::Vec;
 
@@ -82,7 +82,7 @@ pub(crate) fn script(options: &Options) -> Script {
         Scene::OneDuringUpgrade => {
             let install = |protocol| Action::Protocol(NodeIndex(0), protocol);
             let upgraded = at + span(3_000, 5_000);
-            script.lines.insert(0, Line { at: Micros(0), action: install(Protocols::ALL.oldest) });
+            script.lines.insert(0, Line { at: Micros(0), action: install(RELEASE_BEFORE) });
             script.push(upgraded, install(Protocols::ALL.newest));
             script.push(at, Action::Kill(NodeIndex(0)));
             script.push(upgraded + span(10, 300), Action::Start(NodeIndex(0)));

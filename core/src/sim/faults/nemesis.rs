@@ -8,7 +8,7 @@ use crate::message::Protocols;
 use crate::ring::Mode;
 use crate::sim::checkers::bounds::HEALED_GRACE;
 use crate::sim::options::{Level, ONLY_FULL_DISKS, Options};
-use crate::sim::script::{Action, DiskMood, Line, NetworkRates, NodeIndex, Script};
+use crate::sim::script::{Action, DiskMood, Line, NetworkRates, NodeIndex, RELEASE_BEFORE, Script};
 
 /// Between the starts of two nodes: so close that the first put to a calm cluster, which waits for all, can be taken after
 /// about half a second.
@@ -40,7 +40,7 @@ fn with_upgrade(options: &Options, mut script: Script) -> Script {
     for node in (0..options.node_count()).map(NodeIndex) {
         let install = |protocol| Action::Protocol(node, protocol);
         let at = FAULTS_AT + Micros(random.below(options.safety.0 * 3 / 4));
-        script.lines.insert(0, Line { at: Micros(0), action: install(Protocols::ALL.oldest) });
+        script.lines.insert(0, Line { at: Micros(0), action: install(RELEASE_BEFORE) });
         script.push(at, install(Protocols::ALL.newest));
         if script.lines.iter().any(|line| line.at <= at && line.action == Action::Start(node)) {
             script.push(at, Action::Kill(node));

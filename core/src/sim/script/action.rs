@@ -4,6 +4,10 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use core::fmt;
 
+/// The number that stands for the release before in [`Action::Protocol`]. It does not follow the protocols, so that a script
+/// keeps its meaning.
+pub(crate) const RELEASE_BEFORE: u16 = 5;
+
 /// A node of the world by its index; its name is `n` and the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeIndex(pub u8);
@@ -219,7 +223,7 @@ pub enum Action {
     Turns(u32),
     /// The clients of single keys have this habit.
     Clients(Habit),
-    /// From its next start on, a node plays this build if the number is its newest peer protocol, or else the release before.
+    /// From its next start on, a node plays the release before if the number is 5, and this build if it is higher.
     Protocol(NodeIndex, u16),
     /// The steady clients write so many keys that do not compress, always the same ones.
     Fill(u32),

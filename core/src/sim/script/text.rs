@@ -1,7 +1,7 @@
 //! Reads a script from its text, and prints it. The head of `script.rs` lists the words.
 
 use super::action::{
-    Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Habit, NetworkRates, NodeIndex,
+    Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Habit, NetworkRates, NodeIndex, RELEASE_BEFORE,
 };
 use super::word::{bytes_of, word_of};
 use super::{CALL_LINES_MAX, HAS_SERVER_PROFILES, Line, SCRIPT_LINES_MAX, SLOW_MS_MAX, Script};
@@ -217,7 +217,7 @@ fn parse_line(words: &[&str], node_count: u8) -> Result<Line, Wrong> {
         }
         ("protocol", [node, number])
             if let Ok(number) = number.parse()
-                && number <= Protocols::ALL.newest =>
+                && (RELEASE_BEFORE..=Protocols::ALL.newest).contains(&number) =>
         {
             Action::Protocol(parse_node(node)?, number)
         }

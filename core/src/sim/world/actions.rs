@@ -4,11 +4,10 @@ use super::World;
 use crate::base::Micros;
 use crate::base::trace::Kind;
 use crate::control::Leave;
-use crate::message::Protocols;
 use crate::ring::Mode;
 use crate::sim::checkers::{Check, ends_order};
 use crate::sim::cluster::{Arrival, Event, Host, Leaving, Way, leave_little, leave_room};
-use crate::sim::script::{Action, DiskMood, NodeIndex};
+use crate::sim::script::{Action, DiskMood, NodeIndex, RELEASE_BEFORE};
 use crate::sim::verdict::Checker;
 
 impl World {
@@ -118,7 +117,7 @@ impl World {
             Action::Settled => self.checkers.keys.demand_settled(&self.cluster, &mut self.findings),
             Action::Turns(micros) => self.gathering = Micros(u64::from(micros)),
             Action::Protocol(node, number) if let Some(host) = self.cluster.host(node) => {
-                host.release.is_older_installed = number < Protocols::ALL.newest
+                host.release.is_older_installed = number == RELEASE_BEFORE
             }
             Action::LeadZone(node, zone) => self.ask_for_lead_zone(node, zone),
             Action::Room(node, bytes) if let Some(host) = self.cluster.host(node) => {
