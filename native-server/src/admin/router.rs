@@ -70,6 +70,8 @@ pub fn router(admin: Admin, hub: Hub) -> Router {
         .nest("/keyspace/{number}", of_keyspace)
         .merge(shared)
         .route_layer(axum::middleware::from_fn(query::refuse_unknown))
+        // A wrong method is the first thing to tell, whatever its parameters are.
+        .method_not_allowed_fallback(async || axum::http::StatusCode::METHOD_NOT_ALLOWED)
         // Scrapers add parameters of their own.
         .route("/metrics", get(metrics::metrics).with_state(last_backup))
         .route_layer(axum::middleware::from_fn_with_state(admin.clone(), login::permit))
