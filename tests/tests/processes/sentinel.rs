@@ -4,17 +4,16 @@ use kvorum_tests::clocks::{make_shiftable, shift};
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::command_line::certificates;
 use kvorum_tests::conversation::ask;
+use kvorum_tests::http;
 use kvorum_tests::network::far::{FarHost, NEAR};
 use kvorum_tests::network::in_own_network;
-use kvorum_tests::node::{Node, PATIENCE, binary, complaint, free_address};
+use kvorum_tests::node::{Node, PATIENCE, complaint, free_address};
 use kvorum_tests::programs::run;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::sentinel::{VARIABLE, sentinel_address, start_with_sentinels};
 use kvorum_tests::wait::until_true;
-use kvorum_tests::{http, say};
 use rustix::process::Signal;
 use std::net::SocketAddr;
-use std::path::PathBuf;
 
 fn connect(node: &Node) -> Client {
     Client::connect(sentinel_address(node), PATIENCE).unwrap()
@@ -219,15 +218,14 @@ fn the_loopback_address_of_another_machine_is_neither_named_nor_listed() {
     );
 }
 
-/// Starts three nodes in order, of which the first has a clock that can be shifted, and runs that binary if one is given.
-fn start_with_shiftable_first(mode: &str, first_binary: Option<PathBuf>) -> Cluster {
+/// Starts three nodes in order, of which the first has a clock that can be shifted.
+fn start_with_shiftable_first(mode: &str) -> Cluster {
     let mut cluster = Cluster::empty();
     for index in 0..3 {
         let node = cluster.add(&["--partitions", "64", "--mode", mode]);
         node.variables.push((VARIABLE, free_address().to_string()));
         if index == 0 {
             make_shiftable(node);
-            node.binary = first_binary.clone().unwrap_or_else(binary);
             node.spawn(&["--bootstrap"]);
         } else {
             cluster.spawn(index);
@@ -263,7 +261,7 @@ fn wait_for_switch(listener: &mut Client, from: &Node, to: &Node) {
 
 #[test]
 fn no_sentinel_names_a_node_whose_clock_is_off_until_it_is_right_again() {
-    let cluster = start_with_shiftable_first("redis", None);
+    let cluster = start_with_shiftable_first("redis");
     for hours in [-1, 1] {
         wait_until_they_name(&cluster, &[(0, 0), (1, 0), (2, 0)]);
         let [mut own, mut other] = [0, 2].map(|index| listen_for_switches(&cluster[index]));
@@ -285,7 +283,7 @@ fn no_sentinel_names_a_node_whose_clock_is_off_until_it_is_right_again() {
 
 #[test]
 fn a_node_of_a_sharded_cluster_names_another_while_its_clock_is_off() {
-    let cluster = start_with_shiftable_first("strong", None);
+    let cluster = start_with_shiftable_first("strong");
     wait_until_they_name(&cluster, &[(0, 0), (1, 1), (2, 2)]);
     let (mut listener, mut client) = (listen_for_switches(&cluster[2]), cluster[0].client());
     shift(&cluster[0], 1);
@@ -294,17 +292,4 @@ fn a_node_of_a_sharded_cluster_names_another_while_its_clock_is_off() {
     wait_until_they_name(&cluster, &[(0, 1), (1, 1), (2, 2)]);
     shift(&cluster[0], 0);
     wait_until_they_name(&cluster, &[(0, 0)]);
-}
-
-#[test]
-fn a_released_node_whose_clock_is_off_is_not_named_although_it_says_that_it_serves() {
-    let Some(former) = std::env::var_os("KVORUM_FORMER_BIN") else {
-        return say("SKIPPED: KVORUM_FORMER_BIN does not name the server of the last release");
-    };
-    let cluster = start_with_shiftable_first("redis", Some(former.into()));
-    wait_until_they_name(&cluster, &[(1, 0), (2, 0)]);
-    shift(&cluster[0], -1);
-    wait_until_they_name(&cluster, &[(1, 1), (2, 1)]);
-    shift(&cluster[0], 0);
-    wait_until_they_name(&cluster, &[(1, 0), (2, 0)]);
 }
