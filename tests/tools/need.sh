@@ -175,7 +175,7 @@ for what in "$@"; do
       if [ -x .tools/nextest/bin/cargo-nextest ] || cargo nextest show-config version >/dev/null 2>&1; then continue; fi
       ! has micromamba || optional nextest cargo-nextest 'cargo-nextest>=0.9.132'
       [ -x .tools/nextest/bin/cargo-nextest ] ||
-        CARGO_PROFILE_RELEASE_OPT_LEVEL=0 cargo install --locked --root .tools/nextest cargo-nextest --version 0.9.155
+        CARGO_PROFILE_RELEASE_OPT_LEVEL=0 cargo install --locked --root .tools/nextest cargo-nextest --version 0.9.154
       ;;
     wasm-pack)
       # Only for `make npm`. conda-forge's build saves minutes. Ours runs for seconds, so it is not optimized.
