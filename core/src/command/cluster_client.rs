@@ -64,14 +64,15 @@ pub struct ClusterClient {
 /// Returns the map by which a cluster client of that keyspace is served, or why it can use no keys.
 pub fn slot_map_of(view: Option<&View>, keyspace: KeyspaceId) -> Result<&SlotMap, CommandError> {
     let map = view.and_then(|view| view.slot_map.as_deref()).ok_or_else(no_member)?;
-    if Scope::of(view, keyspace) != Scope::Slot || view.is_some_and(|view| view.topology.is_single(keyspace))
-    {
-        return Err(err(
-            "not done: this port is for clients of Redis Cluster, and needs a database 0 that is strong and sharded, as in a \
-             cluster created with --mode strong or after `kvorum keyspace shard 0`; see `kvorum status`",
-        ));
-    }
-    Ok(map)
+    let way = match Scope::of(view, keyspace) {
+        Scope::Slot if !view.is_some_and(|view| view.topology.is_single(keyspace)) => return Ok(map),
+        Scope::Nothing => "in a cluster created with --mode strong",
+        Scope::Slot | Scope::Keyspace => "after `kvorum keyspace shard 0`",
+    };
+    Err(err(format!(
+        "not done: this port is for clients of Redis Cluster, and needs a database 0 that is strong and sharded, as {way}; see \
+         `kvorum status`"
+    )))
 }
 
 /// The error that sends a client to that address.

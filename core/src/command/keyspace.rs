@@ -51,7 +51,7 @@ pub fn select(word: &[u8], caller: Caller, view: Option<&View>) -> Result<Keyspa
         if view.is_some_and(|view| view.topology.settings.standalone) {
             return err("DB index is out of range");
         }
-        NO_DATABASE.0
+        NO_DATABASE
     })
 }
 

@@ -59,7 +59,7 @@ pub use libraries::{
     ChangeId, Changer, Input as ChangerInput, LibraryCommand, LibraryRequest, LibrarySource, MemberEpoch,
     Output as ChangerOutput,
 };
-pub use mode_advice::without_mode_advice;
+pub use mode_advice::mode_advice;
 pub use publication::{Publication, begin_answer};
 pub use queue::Queued;
 pub use reply::{Encoded, Protocol, Replies, double_text};

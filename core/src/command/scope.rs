@@ -25,7 +25,7 @@ pub struct Caller {
 
 /// The error for a command that only a strong keyspace has.
 pub fn needs_strong() -> CommandError {
-    NEEDS_STRONG.0
+    NEEDS_STRONG
 }
 
 /// See the module.
@@ -56,7 +56,7 @@ impl Scope {
         let Some(first) = keys.next() else { return Ok(()) };
         match self {
             Scope::Nothing => Err(needs_strong()),
-            Scope::Slot if !is_of_slot(keys, first) => Err(CROSS_SLOT.0),
+            Scope::Slot if !is_of_slot(keys, first) => Err(CROSS_SLOT),
             _ => Ok(()),
         }
     }

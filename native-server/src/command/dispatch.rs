@@ -9,7 +9,7 @@ use super::table::{CommandId, Verb, find};
 use super::{local, login, route, sentinel, tracking, transaction};
 use crate::host::resp::{Args, OwnedArgs, Replies};
 use kvorum_core::base::Micros;
-use kvorum_core::command::{Answer, encode_response, is, plain_request, without_mode_advice};
+use kvorum_core::command::{Answer, encode_response, is, mode_advice, plain_request};
 use kvorum_core::data::Op;
 use kvorum_core::node::mode_of;
 use kvorum_core::ring::View;
@@ -48,7 +48,7 @@ pub fn plan(
         }),
     };
     let mut plan = planned.unwrap_or_else(|error| {
-        let error = without_given_advice(error, node);
+        let error = with_mode_advice(error, node);
         out.error(error.code, &error.message);
         Plan::Answered
     });
@@ -58,18 +58,19 @@ pub fn plan(
     (spec.map(|spec| spec.id), plan)
 }
 
-/// Some errors of the core end with the advice to use a cluster of `--mode redis`. A node that was given that flag, and is a
-/// member of another kind of cluster, says so instead.
+/// Adds the advice to use a cluster of another mode, if that would avoid the error. A node that was given `--mode redis` in
+/// vain says so instead.
 #[cold]
-fn without_given_advice(error: CommandError, node: &dyn NodeFacts) -> CommandError {
-    let Some(rest) = without_mode_advice(&error) else { return error };
-    let is_given = node.settings().tuning.get().given_mode == Some("redis");
-    let Some(mode) = node.view().map(|view| mode_of(view)).filter(|mode| is_given && *mode != "redis") else {
-        return error;
+fn with_mode_advice(error: CommandError, node: &dyn NodeFacts) -> CommandError {
+    let Some(mode) = node.view().map(|view| mode_of(view)) else { return error };
+    let Some(advice) = mode_advice(&error, mode) else { return error };
+    let message = match node.settings().tuning.get().given_mode {
+        Some("redis") => format!(
+            "{}; this node ignores its --mode, because its cluster was created with --mode {mode}: see `kvorum status`",
+            error.message
+        ),
+        _ => format!("{}{advice}", error.message),
     };
-    let message = format!(
-        "{rest}; this node ignores its --mode, because its cluster was created with --mode {mode}: see `kvorum status`"
-    );
     CommandError { code: error.code, message: message.into() }
 }
 
