@@ -155,10 +155,28 @@ fn refusal_of(name: &[u8]) -> Option<&'static str> {
     commands().find(|command| name.eq_ignore_ascii_case(command.name.as_bytes()))?.refusal
 }
 
-/// The message for a command of Redis that Kvorum refuses; `None` if Redis does not know it either.
+/// The modules of Redis that Kvorum lacks, by what stands before the dot in the names of their commands.
+const MODULES: [(&str, &str); 8] = [
+    ("json", "JSON documents; store the text in a string, or the fields in a hash"),
+    ("ft", "search; keep an index in a set or a sorted set, or use a search engine"),
+    ("bf", "Bloom filters as a data type; use a set, or SETBIT and GETBIT"),
+    ("cf", "cuckoo filters; use a set"),
+    ("cms", "count-min sketches; use HINCRBY"),
+    ("topk", "top-k sketches; use a sorted set"),
+    ("tdigest", "t-digests; use a sorted set"),
+    ("ts", "time series; use a stream or a sorted set"),
+];
+
+/// The message for a command of Redis or of its modules that Kvorum refuses; `None` if Redis does not know it either.
 pub fn unsupported(name: &[u8]) -> Option<String> {
-    refusal_of(name)
-        .map(|reason| format!("unsupported command '{}': {reason}", String::from_utf8_lossy(name)))
+    let shown = String::from_utf8_lossy(&name[..name.len().min(128)]);
+    if let Some(reason) = refusal_of(name) {
+        return Some(format!("unsupported command '{shown}': {reason}"));
+    }
+    let (module, _) = shown.split_once('.')?;
+    let (_, lacked) = MODULES.iter().find(|(known, _)| module.eq_ignore_ascii_case(known))?;
+    // Libraries that probe for a module look for the words of a Redis without it.
+    Some(format!("unknown command '{shown}': Kvorum has no {lacked}"))
 }
 
 /// What is known of its subcommands.
