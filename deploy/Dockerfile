@@ -6,12 +6,13 @@ COPY LICENSES /LICENSES
 COPY --chown=65532:65532 data /data
 USER 65532:65532
 
-# On these addresses a node starts only with a password and certificates, or with --insecure-without-auth.
+# These replace the server's defaults, and do not count as given: a lone container needs only KVORUM_PASSWORD. Its peer port stays
+# on loopback until it is given certificates, or a setting that is about other nodes.
 ENV PATH=/usr/bin \
-    KVORUM_DATA=/data \
-    KVORUM_LISTEN=*:7379 \
-    KVORUM_SERVER_ADMIN=*:7380 \
-    KVORUM_PEER=*:7381
+    KVORUM_DEFAULT_DATA=/data \
+    KVORUM_DEFAULT_LISTEN=*:7379 \
+    KVORUM_DEFAULT_ADMIN=*:7380 \
+    KVORUM_DEFAULT_PEER=*:7381
 VOLUME /data
 EXPOSE 7379 7380 7381
 

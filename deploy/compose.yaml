@@ -2,7 +2,7 @@
 #
 #   docker compose up --wait
 #
-# With MODE=redis the first time, the cluster is one replicated Redis: docs/start/one-redis.md.
+# The cluster is one replicated Redis: docs/start/one-redis.md. With MODE=available the first time, it is a Dynamo: docs/start/ring.md.
 # With MODE=strong the first time, and always LISTEN_CLUSTER='*:7382', it is a Redis Cluster: docs/start/redis-cluster.md.
 name: kvorum
 

@@ -51,7 +51,7 @@ load() {
   done
 }
 
-start 0 --bootstrap
+start 0 --bootstrap --mode available
 load 400000
 start 1 --join "127.0.0.1:$((port + 2))"
 start 2 --join "127.0.0.1:$((port + 2))"

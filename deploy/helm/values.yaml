@@ -18,7 +18,7 @@ replicas: 3
 minMachines: auto
 # Lets an upgrade begin although only some members are ready.
 skipUpgradeCheck: false
-# --mode, which counts only when the cluster begins. `redis` makes one replicated Redis: docs/start/one-redis.md.
+# --mode, which counts only when the cluster begins. Empty makes one replicated Redis: see docs/concepts/choose.md.
 mode: ""
 
 # The Secret whose key `password` is the password of the user `default`. By default NAME.

@@ -27,7 +27,7 @@ pub fn binary() -> PathBuf {
 pub fn kvorum(args: &[&str]) -> Output {
     let mut command = Command::new(binary());
     command.args(args).stdin(Stdio::null()).env_remove("KVORUM_ADMIN");
-    for name in ["KVORUM_CERTS", "KVORUM_TLS_CA", "KVORUM_PASSWORD_FILE"] {
+    for name in ["KVORUM_CERTS", "KVORUM_TLS_CA", "KVORUM_PASSWORD", "KVORUM_PASSWORD_FILE"] {
         command.env_remove(name);
     }
     command.output().unwrap_or_else(|error| panic!("kvorum {args:?}: {error}"))
@@ -61,6 +61,8 @@ pub struct Node {
     pub request_time_ms: Option<u32>,
     /// Without a flag it has the server's default `--memory`, not a small one.
     pub has_default_memory: bool,
+    /// Without a flag it begins a cluster of the server's default `--mode`. Most tests want `available`, which has both kinds of database.
+    pub has_default_mode: bool,
     /// It listens on its ports at all addresses of the machine.
     pub listens_everywhere: bool,
     /// Environment variables for [`Node::spawn`].
@@ -82,6 +84,7 @@ impl Node {
             open_files_max: None,
             request_time_ms: Some(10_000),
             has_default_memory: false,
+            has_default_mode: false,
             listens_everywhere: false,
             variables: Vec::new(),
             child: None,
@@ -96,10 +99,14 @@ impl Node {
                 if self.listens_everywhere { format!("*:{}", address.port()) } else { address.to_string() };
             args.extend([flag.into(), address]);
         }
+        let has = |flag: &str| begin.contains(&flag) || self.flags.iter().any(|own| own == flag);
         // Many run at once.
-        let mut flags = self.flags.iter().map(String::as_str).chain(begin.iter().copied());
-        if !self.has_default_memory && !flags.any(|flag| flag == "--memory") {
+        if !self.has_default_memory && !has("--memory") {
             args.extend(["--memory".into(), "256M".into()]);
+        }
+        let founds = (has("--bootstrap") || has("--bootstrap-with")) && !self.data.join("node").exists();
+        if founds && !self.has_default_mode && !has("--mode") {
+            args.extend(["--mode".into(), "available".into()]);
         }
         args.extend(self.flags.iter().cloned());
         args.extend(begin.iter().map(|flag| flag.to_string()));

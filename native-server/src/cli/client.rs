@@ -79,7 +79,7 @@ impl Answer {
     /// What the node said was wrong.
     pub fn problem(&self) -> String {
         if self.status == 401 {
-            return "the user or the password is wrong or missing: give --password-file and, if it is not `default`, --user".into();
+            return "the user or the password is wrong or missing: give KVORUM_PASSWORD or --password-file and, if it is not `default`, --user".into();
         }
         let said = self.code().zip(self.field("message")).map(|(code, message)| format!("{code} {message}"));
         said.unwrap_or_else(|| {
@@ -114,7 +114,8 @@ impl Client {
         let config = config.tls_config(tls.build());
         let base = options.url();
         let config = if is_here(&base) { config.proxy(None) } else { config };
-        let password = options.password_file.as_ref().map(|password| &password.0[..]);
+        let password =
+            options.password_file.as_ref().or(options.password.as_ref()).map(|password| &password.0[..]);
         let password = (password.is_some() || options.user != DEFAULT)
             .then(|| basic_header(&options.user, password.unwrap_or_default()));
         Client { agent: config.build().into(), password, base, keyspace: String::new() }

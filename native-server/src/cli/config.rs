@@ -4,6 +4,7 @@ use super::Cli;
 use super::exit::{DONE, MISTAKE, complain, say};
 use super::settings::{Settings, settings_of, unknown_variables};
 use crate::server::{ServerOptions, memory};
+use crate::shared::access::PASSWORD_VARIABLE;
 use clap::{Args, CommandFactory, FromArgMatches, Subcommand};
 use std::ffi::OsString;
 use std::fmt::Write;
@@ -49,9 +50,7 @@ pub fn run(command: &ConfigCommand) -> u8 {
 }
 
 fn show(server: &clap::Command, settings: &Settings) -> u8 {
-    // Also what is no whole line yet can be looked at.
-    let parser = server.clone().no_binary_name(true).mut_args(|arg| arg.required(false));
-    let values = match parser.try_get_matches_from(&settings.flags) {
+    let values = match server.clone().no_binary_name(true).try_get_matches_from(&settings.flags) {
         Ok(values) => values,
         Err(error) => return refuse(&error, settings),
     };
@@ -69,6 +68,9 @@ fn show(server: &clap::Command, settings: &Settings) -> u8 {
             .get(name)
             .map_or_else(|| "default".to_owned(), |origin| plain(&origin.to_string()));
         lines.push([name.to_owned(), value, from]);
+    }
+    if settings.password.is_some() {
+        lines.push(["password", "(hidden)", PASSWORD_VARIABLE].map(String::from));
     }
     let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
     let (names, values) = (width(0), width(1));
@@ -115,7 +117,11 @@ pub fn options_of(settings: &Settings) -> Result<Box<ServerOptions>, clap::Error
     let parsed = Cli::command().try_get_matches_from(line)?;
     let parsed = parsed.subcommand_matches("server").expect("the line begins with `server`");
     let given = settings.given(&server_command(), parsed);
-    Ok(Box::new(ServerOptions { given, ..ServerOptions::from_arg_matches(parsed)? }))
+    Ok(Box::new(ServerOptions {
+        given,
+        password: settings.password.clone(),
+        ..ServerOptions::from_arg_matches(parsed)?
+    }))
 }
 
 /// Says what the parser says, and where the mistake is if it was not typed.

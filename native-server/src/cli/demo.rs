@@ -131,7 +131,7 @@ impl Cluster {
         for index in 0..options.nodes {
             let flags = match (cluster.nodes.first(), options.mode) {
                 (Some(first), _) => vec![format!("--join={}", first.peer())],
-                (None, Mode::Available) => vec!["--bootstrap".into()],
+                (None, Mode::Available) => vec!["--bootstrap".into(), "--mode=available".into()],
                 (None, Mode::Strong) => vec!["--bootstrap".into(), "--mode=strong".into()],
                 (None, Mode::Redis) => vec!["--bootstrap".into(), "--mode=redis".into()],
             };
@@ -159,6 +159,7 @@ impl Cluster {
             tls_ca: None,
             user: DEFAULT.into(),
             password_file: None,
+            password: None,
         };
         let clients: Vec<Client> = self.nodes.iter().map(|node| Client::new(&admin_of(node))).collect();
         let is_whole = |status: &Status| {

@@ -42,6 +42,7 @@ mod export;
 mod import;
 mod restore;
 
+mod redis_settings;
 mod settings;
 mod sim;
 
@@ -55,7 +56,7 @@ use crate::server::{
     CheckOptions, RecoverOptions, ReshardOptions, ServerOptions, check, recover, reshard, serve,
 };
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use exit::{DONE, complain, tell};
+use exit::{DONE, MISTAKE, complain, tell};
 use options::AdminOptions;
 use settings::Settings;
 use std::backtrace::BacktraceStatus;
@@ -68,14 +69,14 @@ use std::process::ExitCode;
     version,
     about = "A Dynamo-style key-value store that speaks the Redis protocol",
     after_long_help = "\
-A cluster of three on this machine is `kvorum demo`, or by hand:
-  kvorum server --data n1 --name n1 --bootstrap
-  kvorum server --data n2 --name n2 --join 127.0.0.1:7381 \\
+`kvorum demo` runs a cluster to try things. For one of your own, begin a node and let two more join:
+  kvorum server
+  kvorum server --data kvorum-data-2 --name n2 --join 127.0.0.1:7381 \\
     --listen 127.0.0.1:7389 --admin 127.0.0.1:7390 --peer 127.0.0.1:7391
-  kvorum server --data n3 --name n3 --join 127.0.0.1:7381 \\
+  kvorum server --data kvorum-data-3 --name n3 --join 127.0.0.1:7381 \\
     --listen 127.0.0.1:7399 --admin 127.0.0.1:7400 --peer 127.0.0.1:7401
 Then:
-  redis-cli -p 7379 set greeting hello
+  redis-cli -p 7379 incr visits
   kvorum status
   kvorum import people.csv --key 'person:{id}'
 
@@ -179,6 +180,14 @@ pub fn main() -> ExitCode {
 fn parse() -> Result<Cli, u8> {
     let mut line: Vec<OsString> = std::env::args_os().collect();
     let asks = |word: &OsString| word == "--help" || word == "-h";
+    let refuse = |why: String| {
+        complain(why);
+        MISTAKE
+    };
+    // The words of `docker run IMAGE --requirepass …` take the place of `server`.
+    if line.get(1).is_some_and(|word| redis_settings::is_of_redis(word)) {
+        redis_settings::check_flags(&config::server_command(), &line[1..]).map_err(refuse)?;
+    }
     if line.get(1).is_some_and(|word| word == "restore") && !line.iter().any(|word| word == "--into-cluster")
     {
         // It asks no node, and the variables for that may name files that do not exist yet.
@@ -186,7 +195,8 @@ fn parse() -> Result<Cli, u8> {
         return Ok(Cli::from_arg_matches(&cli.get_matches()).unwrap_or_else(|error| error.exit()));
     }
     if line.get(1).is_none_or(|word| word != "server") || line.iter().any(asks) {
-        return Ok(Cli::parse());
+        let cli = Cli::parse();
+        return options::password_variable().map(|_| cli).map_err(refuse);
     }
     let typed = line.split_off(2);
     let settings = Settings::gather(&config::server_command(), &typed, |name| std::env::var_os(name))

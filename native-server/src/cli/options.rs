@@ -3,7 +3,7 @@
 use super::exit::complain;
 use crate::host::certificates::CA_FILE;
 use crate::host::certificates::pem::certificates_in;
-use crate::shared::access::{DEFAULT, read_password, warning_about};
+use crate::shared::access::{DEFAULT, PASSWORD_VARIABLE, Password, read_password, warning_about};
 use clap::Args;
 use std::path::Path;
 use ureq::tls::{Certificate, RootCerts};
@@ -34,9 +34,12 @@ pub struct AdminOptions {
     /// User to log in as
     #[arg(long, value_name = "NAME", env = "KVORUM_USER", default_value = DEFAULT)]
     pub user: String,
-    /// File with the password of that user, if it needs one
-    #[arg(long, value_name = "FILE", env = "KVORUM_PASSWORD_FILE", value_parser = password)]
+    /// File with the password of that user, if it needs one. The variable KVORUM_PASSWORD can hold the password instead
+    #[arg(long, value_name = "FILE", env = "KVORUM_PASSWORD_FILE", value_parser = own_password_file)]
     pub password_file: Option<Password>,
+    /// The value of `KVORUM_PASSWORD`, which has no flag.
+    #[arg(skip = password_variable().ok().flatten())]
+    pub password: Option<Password>,
 }
 
 impl AdminOptions {
@@ -56,19 +59,24 @@ impl AdminOptions {
     }
 }
 
-/// The content of a password file.
-#[derive(Clone)]
-pub struct Password(pub Vec<u8>);
+/// The password in `KVORUM_PASSWORD`, unless that is empty.
+pub fn password_variable() -> Result<Option<Password>, String> {
+    let value = std::env::var_os(PASSWORD_VARIABLE).filter(|value| !value.is_empty());
+    value.map(Password::of_variable).transpose()
+}
 
-impl std::fmt::Debug for Password {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("(hidden)")
+/// `--password-file`.
+fn own_password_file(file: &str) -> Result<Password, String> {
+    match password_variable()? {
+        Some(_) => Err(format!("{PASSWORD_VARIABLE} is set too: give only one of them")),
+        None => password(file),
     }
 }
 
+/// Reads a password file.
 pub fn password(file: &str) -> Result<Password, String> {
     let password = read_password(Path::new(file))?;
-    if let Some(warning) = warning_about(Path::new(file), &password) {
+    if let Some(warning) = warning_about(file, &password) {
         complain(format!("warning: {warning}"));
     }
     Ok(Password(password))

@@ -171,9 +171,10 @@ fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
         if wanted != found && mode == "strong" && known.is_strong() {
             changes += &change_of(number, is_single);
         } else if wanted != found {
+            let fitting = if number == 0 { format!("with `{wanted}`") } else { "whose settings fit".into() };
             return Err(format!(
                 "keyspace {number} has `{wanted}` in the backup and `{found}` in the cluster, which cannot change: begin a \
-                 cluster whose settings fit"
+                 cluster {fitting}"
             ));
         }
     }

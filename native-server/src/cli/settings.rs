@@ -1,10 +1,13 @@
 //! Where the settings of `kvorum server` come from: its flags, then the environment, then a file, then the defaults.
 //!
 //! What the environment and the file say is put behind the flags, as if it had been typed there. So one parser checks all of
-//! it, and every flag is a setting without being named here.
+//! it, and every flag is a setting without being named here. Defaults that depend on other settings or on the container image are
+//! put there too, but they do not count as given.
 
+use super::redis_settings;
 use crate::host::unusable::Unusable;
 use crate::server::{Given, Origin};
+use crate::shared::access::{PASSWORD_VARIABLE, Password};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
@@ -13,14 +16,23 @@ use toml::{Table, Value};
 
 /// The flag that names the file.
 const CONFIG: &str = "config";
+/// The settings whose defaults a container image can replace, with the variables that do so.
+const IMAGE_DEFAULTS: [(&str, &str); 4] = [
+    ("data", "KVORUM_DEFAULT_DATA"),
+    ("listen", "KVORUM_DEFAULT_LISTEN"),
+    ("admin", "KVORUM_DEFAULT_ADMIN"),
+    ("peer", "KVORUM_DEFAULT_PEER"),
+];
 
 /// The flags of a server with what was said elsewhere.
 #[derive(Debug, Default)]
 pub struct Settings {
     /// All of them, to be parsed.
     pub flags: Vec<OsString>,
-    /// Where each value comes from, by the name of its flag.
+    /// Where each given value comes from, by the name of its flag.
     pub origins: BTreeMap<String, Origin>,
+    /// The value of `KVORUM_PASSWORD`.
+    pub password: Option<Password>,
 }
 
 /// The variable for a flag. `KVORUM_ADMIN` is the node that all other commands ask.
@@ -47,7 +59,8 @@ impl Settings {
         typed: &[OsString],
         variable: impl Fn(&str) -> Option<OsString>,
     ) -> Result<Settings, Unusable> {
-        let mut settings = Settings { flags: typed.to_vec(), origins: BTreeMap::new() };
+        redis_settings::check_flags(server, typed)?;
+        let mut settings = Settings { flags: typed.to_vec(), ..Settings::default() };
         for name in typed.iter().filter_map(|word| flag_name(word)) {
             settings.origins.insert(name.into(), Origin::Flag);
         }
@@ -58,22 +71,65 @@ impl Settings {
                 settings.add(server, (name, arg), said, Origin::Variable(variable_name));
             }
         }
-        let Some(path) = settings.value_of(CONFIG) else { return Ok(settings) };
-        let path = PathBuf::from(path);
-        for (name, value) in read(&path)? {
+        if let Some(path) = settings.value_of(CONFIG).map(PathBuf::from) {
+            settings.add_file(server, &path)?;
+        }
+        settings.add_password(variable(PASSWORD_VARIABLE))?;
+        settings.add_defaults(variable);
+        Ok(settings)
+    }
+    fn add_file(&mut self, server: &Command, path: &Path) -> Result<(), Unusable> {
+        for (name, value) in read(path)? {
             let found = settings_of(server).find(|(known, _)| *known == name && name != CONFIG);
             let Some(found) = found else {
-                return Err(format!(
-                    "{}: `{name}` is not a setting; `kvorum config show` lists them",
-                    path.display()
-                )
-                .into());
+                let advice =
+                    redis_settings::equivalent_of(&name).unwrap_or("`kvorum config show` lists them");
+                return Err(format!("{}: `{name}` is not a setting; {advice}", path.display()).into());
             };
             let said =
                 said_by_file(found.1, value).map_err(|why| format!("{}: `{name}`: {why}", path.display()))?;
-            settings.add(server, found, said, Origin::File(path.clone()));
+            self.add(server, found, said, Origin::File(path.into()));
         }
-        Ok(settings)
+        Ok(())
+    }
+    fn add_password(&mut self, value: Option<OsString>) -> Result<(), String> {
+        let Some(value) = value else { return Ok(()) };
+        match (value.is_empty(), self.origins.get("password-file")) {
+            (true, Some(_)) => Ok(()),
+            // Other empty variables are ignored. Here a secret that is missing would leave the node open.
+            (true, None) => Err(format!("{PASSWORD_VARIABLE} is empty: give it a password, or unset it")),
+            (false, Some(origin)) => Err(format!(
+                "{PASSWORD_VARIABLE} and --password-file ({origin}) are both set: give only one of them"
+            )),
+            (false, None) => Password::of_variable(value).map(|password| self.password = Some(password)),
+        }
+    }
+    /// Adds the mode that other settings imply, and the defaults of a container image. They get no origin.
+    fn add_defaults(&mut self, variable: impl Fn(&str) -> Option<OsString>) {
+        let has = |names: &[&str]| {
+            self.flags.iter().filter_map(|word| flag_name(word)).any(|name| names.contains(&name))
+        };
+        let mut defaults: Vec<(&str, OsString)> = Vec::new();
+        if has(&["r", "w", "resolve"]) {
+            defaults.push(("mode", "available".into()));
+        }
+        // The peer port of a lone container stays on loopback, so that a password is all that it needs.
+        let expects_peers = has(&["certs", "tls-cert", "join", "bootstrap-with", "advertise"])
+            || (has(&["insecure-without-auth"]) && has(&["name", "data", "bootstrap"]));
+        for (name, default) in IMAGE_DEFAULTS {
+            let Some(value) = variable(default).filter(|value| !value.is_empty()) else { continue };
+            defaults.push(match value.to_str().and_then(|address| address.rsplit_once(':')) {
+                Some((_, port)) if name == "peer" && !expects_peers => {
+                    (name, format!("127.0.0.1:{port}").into())
+                }
+                _ => (name, value),
+            });
+        }
+        for (name, value) in defaults {
+            if !self.origins.contains_key(name) {
+                self.push(name, &value);
+            }
+        }
     }
     /// Adds a setting, unless something that counts more has said it, or says what it contradicts.
     fn add(&mut self, server: &Command, (name, arg): (&str, &Arg), said: Vec<OsString>, origin: Origin) {
@@ -91,11 +147,12 @@ impl Settings {
             self.flags.extend(said.iter().filter(|said| *said == "true").map(|_| format!("--{name}").into()));
             return;
         }
-        for value in said {
-            let mut flag = OsString::from(format!("--{name}="));
-            flag.push(value);
-            self.flags.push(flag);
-        }
+        said.iter().for_each(|value| self.push(name, value));
+    }
+    fn push(&mut self, name: &str, value: &OsStr) {
+        let mut flag = OsString::from(format!("--{name}="));
+        flag.push(value);
+        self.flags.push(flag);
     }
     /// The last value that the flags give to `name`.
     fn value_of(&self, name: &str) -> Option<&OsStr> {
@@ -178,6 +235,9 @@ fn read(path: &Path) -> Result<Table, Unusable> {
         .map_err(|error| Unusable::of_file(format!("{}: {error}", path.display()), &error))?;
     // The parser's own text quotes the line, which may hold a password.
     text.parse().map_err(|error: toml::de::Error| {
+        if let Some(refusal) = redis_settings::refusal_of_file(path, &text) {
+            return refusal.into();
+        }
         let before = text.bytes().take(error.span().map_or(0, |span| span.start));
         let line = 1 + before.filter(|byte| *byte == b'\n').count();
         format!("{}: TOML parse error at line {line}: {}", path.display(), error.message()).into()
@@ -186,12 +246,13 @@ fn read(path: &Path) -> Result<Table, Unusable> {
 
 /// Variables that look like settings and are none. Kubernetes makes some for each service, named after it.
 pub fn unknown_variables(server: &Command, names: impl Iterator<Item = String>) -> Vec<String> {
-    let known: BTreeSet<String> = settings_of(server).map(|(name, _)| variable_of(name)).collect();
+    let mut known: BTreeSet<String> = settings_of(server).map(|(name, _)| variable_of(name)).collect();
+    known.extend(IMAGE_DEFAULTS.map(|(_, variable)| variable.to_owned()));
+    known.extend(["KVORUM_ADMIN", "KVORUM_USER", PASSWORD_VARIABLE].map(String::from));
     let is_of_service =
         |name: &str| name.contains("_SERVICE_") || name.contains("_PORT_") || name.ends_with("_PORT");
     names
-        .filter(|name| name.starts_with("KVORUM_") && name != "KVORUM_ADMIN" && name != "KVORUM_USER")
-        .filter(|name| !known.contains(name) && !is_of_service(name))
+        .filter(|name| name.starts_with("KVORUM_") && !known.contains(name) && !is_of_service(name))
         .collect()
 }
 
@@ -241,6 +302,38 @@ mod tests {
         assert_eq!(settings.origins["name"], Origin::Flag);
         assert_eq!(settings.origins["data"].to_string(), "KVORUM_DATA");
         assert_matches!(settings.origins["max-connections"], Origin::File(_));
+    }
+
+    #[test]
+    fn quorums_and_siblings_imply_a_mode_that_does_not_count_as_given() {
+        for (typed, variables, file) in [
+            (&["--r", "1"][..], &[][..], ""),
+            (&[], &[("KVORUM_W", "3"), ("KVORUM_MODE", "")], ""),
+            (&[], &[], "resolve = \"siblings\""),
+        ] {
+            let (added, settings) = gather(typed, variables, file).unwrap();
+            assert_eq!(added.last().unwrap(), "--mode=available");
+            assert!(!settings.origins.contains_key("mode"));
+        }
+        assert_eq!(gather(&["--n", "1"], &[], "").unwrap().0, [""; 0]);
+        assert_eq!(gather(&["--r", "1"], &[], "mode = \"strong\"").unwrap().0, ["--mode=strong"]);
+    }
+
+    #[test]
+    fn the_image_opens_its_peer_port_only_for_a_node_that_expects_peers() {
+        let image = [("KVORUM_DEFAULT_DATA", "/data"), ("KVORUM_DEFAULT_PEER", "*:7381")];
+        let added = |typed: &str, file| {
+            gather(&typed.split_whitespace().collect::<Vec<_>>(), &image, file).unwrap().0
+        };
+        for lone in ["", "--insecure-without-auth", "--name n1 --bootstrap"] {
+            assert_eq!(added(lone, ""), ["--data=/data", "--peer=127.0.0.1:7381"], "{lone}");
+        }
+        for member in
+            ["--certs c", "--tls-cert=c", "--join h:1", "--advertise h", "--name n --insecure-without-auth"]
+        {
+            assert_eq!(added(member, ""), ["--data=/data", "--peer=*:7381"], "{member}");
+        }
+        assert_eq!(added("--certs c --peer h:1", "data = \"d\""), ["--data=d"]);
     }
 
     #[test]

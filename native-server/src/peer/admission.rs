@@ -1,6 +1,6 @@
 //! Keeps nodes out that have a certificate but no password.
 //!
-//! The rule is in force on a member that has `--password-file`. It has two halves:
+//! The rule is in force on a member that has a password. It has two halves:
 //!
 //! - A [`Gate`] holds a stranger's messages back from the control plane until it has [proved](crate::shared::access::Challenge) a password.
 //! - [`censor`] keeps the topology from whoever is no member, because it holds the users' hashes and the members' secret.
@@ -68,7 +68,7 @@ impl Gate {
         {
             return Step::Drop;
         }
-        if !me.access.has_file() || !needs_proof(message, hello, view) {
+        if !me.access.has_password() || !needs_proof(message, hello, view) {
             return Step::Pass;
         }
         if let ControlMessage::Join(request) = message {
@@ -100,7 +100,7 @@ impl Gate {
             None => "has no password",
         };
         let reason = format!(
-            "{} {fault}: start it with a --password-file that holds the password of {}'s --password-file, or that of an administrator",
+            "{} {fault}: give it the password of {}, or that of an administrator, in KVORUM_PASSWORD or --password-file",
             hello.name, me.name
         );
         self.challenge = None;
@@ -145,7 +145,7 @@ fn has_store(topology: &Topology, store: u64) -> bool {
 
 /// What of a message for an address may go to the node that answers there with `hello`.
 pub fn censor(message: ControlMessage, hello: &Hello, me: &Greeting, view: &View) -> Option<ControlMessage> {
-    if !me.access.has_file() || is_member(hello, view) {
+    if !me.access.has_password() || is_member(hello, view) {
         return Some(message);
     }
     // A connection keeps its hello, which has no lineage if it was made while the node joined.
@@ -191,7 +191,7 @@ mod tests {
     fn access(password: &str) -> Access {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, password).unwrap();
-        Access::read(Some(file.path()), false).unwrap()
+        Access::read(Some(crate::shared::access::PasswordSource::File(file.path().into())), false).unwrap()
     }
 
     fn member() -> (Greeting, View) {

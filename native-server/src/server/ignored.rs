@@ -3,7 +3,7 @@
 //! None of them stops a start: a node is restarted with the flags that it was first given, and all nodes may share one file.
 
 use super::options::{Addresses, ServerOptions};
-use crate::shared::access::{Access, DEFAULT};
+use crate::shared::access::{Access, DEFAULT, PASSWORD_VARIABLE};
 use kvorum_core::base::KeyspaceId;
 use kvorum_core::node::mode_of;
 use kvorum_core::ring::{Durability, Mode, View};
@@ -145,9 +145,10 @@ pub fn in_cluster(options: &ServerOptions, view: &View) -> Vec<String> {
     FOUNDING.into_iter().filter_map(warning).collect()
 }
 
-/// The note that the cluster's rules for `default` override `--password-file`. The file still serves between nodes.
+/// The note that the cluster's rules for `default` override the node's password. That still serves between nodes.
 pub fn of_password(options: &ServerOptions, access: &Access) -> Option<String> {
-    let flag = options.given.text("password-file")?;
+    let variable = options.password.as_ref().map(|_| PASSWORD_VARIABLE.to_owned());
+    let flag = options.given.text("password-file").or(variable)?;
     (!access.user(DEFAULT.as_bytes())?.logs_in_by_file()).then(|| {
         format!(
             "{flag} does not log in the user `default`, which ACL SETUSER has changed. To undo that, run `ACL SETUSER default \

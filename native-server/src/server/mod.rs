@@ -19,6 +19,7 @@ mod early_http;
 mod ignored;
 mod stop_mark;
 mod systemd;
+mod welcome;
 
 mod run;
 

@@ -6,7 +6,7 @@ use super::given::Given;
 use crate::host::certificates::{Certificates, TlsOptions};
 use crate::host::tuning::Tunables;
 use crate::host::unusable::Unusable;
-use crate::shared::access::Access;
+use crate::shared::access::{Access, Password, PasswordSource};
 use clap::{Args, ValueEnum};
 use kvorum_core::base::ShardIndex;
 use kvorum_core::control::{Birth, KEYSPACE_COUNT_MAX, Start};
@@ -27,15 +27,20 @@ const DISK_BYTES_MIN: u64 = 8 << 20;
 #[derive(Debug, Clone, Args)]
 #[command(after_long_help = "\
 Examples:
-  The first node of one replicated Redis:
-    kvorum server --data one-redis/n1 --name n1 --bootstrap --mode redis
-  The first node of a sharded cluster:
-    kvorum server --data n1 --name n1 --bootstrap
-  A second node:
-    kvorum server --data n2 --name n2 --join 127.0.0.1:7381 \\
+  Begin or resume a node in ./kvorum-data:
+    kvorum server
+  A second node on the same machine:
+    kvorum server --data kvorum-data-2 --name n2 --join 127.0.0.1:7381 \\
       --listen 127.0.0.1:7389 --admin 127.0.0.1:7390 --peer 127.0.0.1:7391
+  The first node of a Dynamo cluster, in a folder of your choice:
+    kvorum server --data dynamo/n1 --name n1 --bootstrap --mode available
+An empty folder begins a cluster without --bootstrap only if the node is given none of --data, --name,
+--join, --advertise, a peer port beyond loopback, and certificates.
+
 To restart a node, use the same command. --bootstrap and --join are ignored then. A flag that is set
 at --bootstrap and differs from the cluster's is ignored too, with a warning in the log.
+
+The variable KVORUM_PASSWORD sets the password of the user `default`, in place of --password-file.
 
 Exit status: 0 stopped by SIGTERM or SIGINT, or drained; 1 a fatal error; 2 a mistake in the flags.")]
 pub struct ServerOptions {
@@ -43,7 +48,7 @@ pub struct ServerOptions {
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// Data folder of this node; created if it does not exist
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", default_value = "kvorum-data")]
     pub data: PathBuf,
     /// Address for Redis clients (RESP2 and RESP3)
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7379")]
@@ -69,9 +74,10 @@ pub struct ServerOptions {
     /// Another name of the admin port, such as that of a proxy; may be repeated
     #[arg(long, value_name = "NAME[:PORT]")]
     pub admin_name: Vec<String>,
-    /// Name of this node, unique in its cluster
+    /// Name of this node, unique in its cluster. By default the name that the data folder knows, or else that of the host. A
+    /// new node that may join a cluster needs one
     #[arg(long)]
-    pub name: String,
+    pub name: Option<String>,
     /// Zone of this node, such as its rack or availability zone; the copies of a key go to different zones. Applied at each start
     #[arg(long, value_name = "NAME", value_parser = zone)]
     pub zone: Option<String>,
@@ -94,9 +100,9 @@ pub struct ServerOptions {
     /// Acknowledgements that a write to an available database 0 waits for (set at --bootstrap; change it with `kvorum keyspace alter`)
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=15))]
     pub w: u8,
-    /// Partitions over which the keys are spread, a power of two from 64 to 16384. With --mode strong or redis the
-    /// default is 128 (set at --bootstrap; cannot be changed)
-    #[arg(long, default_value_t = 1024, default_value_ifs = [("mode", "strong", "128"), ("mode", "redis", "128")])]
+    /// Partitions over which the keys are spread, a power of two from 64 to 16384. With --mode available the
+    /// default is 1024 (set at --bootstrap; cannot be changed)
+    #[arg(long, default_value_t = 128, default_value_if("mode", "available", "1024"))]
     pub partitions: u16,
     /// How the owners of partitions are chosen (set at --bootstrap; cannot be changed)
     #[arg(long, default_value = "balanced")]
@@ -107,8 +113,9 @@ pub struct ServerOptions {
     /// How concurrent writes to an available database 0 are resolved (set at --bootstrap; cannot be changed)
     #[arg(long, default_value = "lww")]
     pub resolve: ResolveFlag,
-    /// Which databases the cluster begins with (set at --bootstrap; cannot be changed)
-    #[arg(long, default_value = "available")]
+    /// Which databases the cluster begins with. With --r, --w or --resolve the default is `available` (set at --bootstrap; cannot
+    /// be changed)
+    #[arg(long, default_value = "redis")]
     pub mode: ModeFlag,
     /// With --mode strong: all keys of database 0 share one journal, so any transaction or script is atomic. Its data must fit one node
     /// (set at --bootstrap; `kvorum keyspace shard 0` spreads it over all nodes later)
@@ -164,9 +171,13 @@ pub struct ServerOptions {
     /// Additional address for Redis clients, without TLS
     #[arg(long, value_name = "ADDR", requires = "tls")]
     pub listen_plain: Option<String>,
-    /// File with the password of the user `default`, which clients, the command line and the page have to give
+    /// File with the password of the user `default`, which clients, the command line and the page have to give. The variable
+    /// KVORUM_PASSWORD can hold the password instead
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
+    /// The value of `KVORUM_PASSWORD`. It has no flag, because all accounts can read the flags of a process.
+    #[arg(skip)]
+    pub password: Option<Password>,
     /// Give the user `default` all rights on this node, overriding ACL SETUSER; use it after losing a password
     #[arg(long)]
     pub unlock_default_user: bool,
@@ -285,6 +296,10 @@ fn step_max(text: &str) -> Result<u64, String> {
     if bytes > STEP_BYTES_MAX { Err(format!("must be at most {}M", STEP_BYTES_MAX >> 20)) } else { Ok(bytes) }
 }
 
+fn is_node_name(text: &str) -> bool {
+    (1..=64).contains(&text.len()) && !text.chars().any(|c| c.is_control() || c == ' ')
+}
+
 /// `--zone`.
 fn zone(text: &str) -> Result<String, String> {
     let is_name = (1..=64).contains(&text.len()) && !text.chars().any(char::is_control);
@@ -375,14 +390,19 @@ impl ServerOptions {
         if self.data.is_file() {
             return Err(format!("--data {} is a file, not a folder", self.data.display()));
         }
-        if self.data.try_exists().is_ok_and(|exists| !exists) && !self.has_start() {
-            return Err("a new data folder needs --bootstrap or --join".into());
+        if self.data.try_exists().is_ok_and(|exists| !exists) {
+            if !self.has_start() && !self.is_bare(addresses) {
+                return Err("a new data folder needs --bootstrap or --join".into());
+            }
+            self.name_or_default(None)?;
         }
         Ok(self.secrets().map(drop)?)
     }
     /// Reads the password and the certificates.
     pub fn secrets(&self) -> Result<(Access, Certificates), Unusable> {
-        let access = Access::read(self.password_file.as_deref(), self.unlock_default_user)?;
+        let variable = self.password.clone().map(PasswordSource::Variable);
+        let source = self.password_file.clone().map(PasswordSource::File).or(variable);
+        let access = Access::read(source, self.unlock_default_user)?;
         Ok((access, Certificates::read(&self.tls)?))
     }
     /// Looks up the addresses to listen on.
@@ -437,16 +457,15 @@ impl ServerOptions {
         if !shards.is_power_of_two() || shards > ShardIndex::COUNT_MAX {
             return Err(format!("--shards {shards}: must be a power of two up to {}", ShardIndex::COUNT_MAX));
         }
-        if self.r > self.n || self.w > self.n {
+        // A strong database waits for a majority, whatever the defaults of these flags are.
+        let counts = |flag| self.mode == ModeFlag::Available || self.given.value(flag).is_some();
+        if (counts("r") && self.r > self.n) || (counts("w") && self.w > self.n) {
             return Err(format!(
                 "--r {} and --w {} can be at most --n {}, the number of replicas",
                 self.r, self.w, self.n
             ));
         }
-        if self.name.is_empty()
-            || self.name.len() > 64
-            || self.name.chars().any(|c| c.is_control() || c == ' ')
-        {
+        if self.name.as_deref().is_some_and(|name| !is_node_name(name)) {
             return Err("--name must have 1 to 64 characters and no spaces".into());
         }
         for (flag, seed) in self.seeds() {
@@ -463,8 +482,8 @@ impl ServerOptions {
 
     /// The first port that other machines can use without authentication: its flag, its address, and the flag that would guard it.
     pub fn unguarded_port(&self, addresses: Addresses) -> Option<(&'static str, SocketAddr, &'static str)> {
-        let (by_password, by_certificate) =
-            (("--password-file", self.password_file.is_some()), ("--certs", self.tls.is_on()));
+        let by_password = ("a password in KVORUM_PASSWORD or --password-file", self.has_password());
+        let by_certificate = ("--certs", self.tls.is_on());
         let ports = [
             ("listen", Some(addresses.listen), by_password),
             ("listen-plain", addresses.plain, by_password),
@@ -478,13 +497,17 @@ impl ServerOptions {
         })
     }
 
+    fn has_password(&self) -> bool {
+        self.password_file.is_some() || self.password.is_some()
+    }
+
     /// Whether passwords and data go over a network as they are.
     pub fn is_readable_by_others(&self, addresses: Addresses) -> bool {
         let plain = match self.tls.is_on() {
             false => [Some(addresses.listen), Some(addresses.admin), addresses.cluster, addresses.sentinel],
             true => [addresses.plain, None, None, None],
         };
-        self.password_file.is_some() && plain.iter().flatten().any(|address| !address.ip().is_loopback())
+        self.has_password() && plain.iter().flatten().any(|address| !address.ip().is_loopback())
     }
     /// The peer addresses of other nodes, each with the flag that gives it.
     fn seeds(&self) -> impl Iterator<Item = (&'static str, &String)> {
@@ -494,6 +517,35 @@ impl ServerOptions {
     /// Whether a flag says how a node with an empty folder begins.
     pub fn has_start(&self) -> bool {
         self.bootstrap || self.seeds().next().is_some()
+    }
+    /// Whether no setting suggests that the node is one of several, or has a volume of its own. Only then does an empty folder begin
+    /// a cluster without `--bootstrap`: for any other node it may mean that the volume of a member is missing.
+    pub fn is_bare(&self, addresses: Addresses) -> bool {
+        !self.has_start()
+            && self.given.value("data").is_none()
+            && self.name.is_none()
+            && self.advertise.is_none()
+            && addresses.peer.ip().is_loopback()
+            && !self.tls.is_on()
+    }
+    /// `--name`, or else the name that the data folder has `kept`, or else that of the host.
+    pub fn name_or_default(&self, kept: Option<String>) -> Result<String, String> {
+        if let Some(name) = self.name.clone().or(kept) {
+            return Ok(name);
+        }
+        // A new folder under the name of a member that is down replaces that member, and the host's name may be such a name.
+        if let Some((flag, _)) = self.seeds().next() {
+            return Err(format!(
+                "a new node with --{flag} needs --name: give a name that no member has, or the name of the member whose lost data \
+                 this node replaces"
+            ));
+        }
+        let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        if is_node_name(&host) {
+            Ok(host)
+        } else {
+            Err(format!("the host name {host:?} is no name for a node: give --name and --bootstrap"))
+        }
     }
     /// Whether `--join` or `--bootstrap-with` names this very node, in one sentence with what to do.
     pub fn check_seed(&self, addresses: Addresses) -> Result<(), String> {

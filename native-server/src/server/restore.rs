@@ -46,7 +46,7 @@ pub fn restore(place: &Path, root: &Path, shards: Option<u8>) -> Result<String, 
     let root = root.display();
     Ok(format!(
         "{root} is restored.\n{manifest}\nStart this node: kvorum server --data {root} --name NAME\nThen start the \
-         other nodes with empty data folders and --join. A backup has no --password-file and no --certs: give them again."
+         other nodes with empty data folders and --join. A backup has no KVORUM_PASSWORD, --password-file or --certs: give them again."
     ))
 }
 

@@ -9,7 +9,7 @@ use super::files::{self, FileShares};
 use super::memory;
 use super::options::{Addresses, ModeFlag, ServerOptions, replica_address};
 use super::random::random;
-use super::{advertise, early_http, ignored, stop_mark};
+use super::{advertise, early_http, ignored, stop_mark, welcome};
 use crate::admin::{self, Hub};
 use crate::command::local::new_lineage;
 use crate::command::{NodeSettings, Sentinel};
@@ -33,7 +33,7 @@ use kvorum_core::data::{CatchUpLimits, Config as ShardConfig, Input as ShardInpu
 pub use kvorum_core::data::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use kvorum_core::lsm::{BlockCache, Error as EngineError, Options as EngineOptions};
 use kvorum_core::message::Protocols;
-use kvorum_core::ring::Folder;
+use kvorum_core::ring::{Folder, View};
 use kvorum_core::storage::Storage;
 use kvorum_core::version::SKEW_MS_MAX;
 use mio::{Poll, Waker};
@@ -75,6 +75,8 @@ pub type Reread = fn() -> Result<Box<ServerOptions>, String>;
 pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let addresses = options.check(options.addresses()?).map_err(Unusable::from)?;
     let (access, certificates) = options.secrets()?;
+    let is_bare = options.is_bare(addresses);
+    let options = &ServerOptions { bootstrap: options.bootstrap || is_bare, ..options.clone() };
     if options.unlock_default_user {
         tracing::warn!(
             "--unlock-default-user: `default` may do everything on this node; start without the flag when you are done"
@@ -87,6 +89,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
         // A mistake in the flags leaves no folder behind.
         options.has_start().then_some(()).ok_or_else(homeless)?;
         check_seed(options, addresses)?;
+        options.name_or_default(None).map_err(Unusable::from)?;
     }
     let running = Arc::new(OnceLock::new());
     let signals = watch_signals(
@@ -103,9 +106,12 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let sockets = Sockets::bind(addresses)?;
     let shard_count = early.as_ref().map_or(options.shard_count(), |data| data.shard_count);
     let shares = share_files(options, open_max, shard_count);
-    let mut settings = settings(options, &sockets, shard_count, shares.clients_max, (access, certificates));
     let first_shard = early.as_ref().map(|data| data.shard(0)).filter(|folder| folder.is_dir());
     let kept = first_shard.and_then(|folder| Disk::open(folder).ok()).map(|disk| peek_kept(&disk));
+    let kept_name = kept.as_ref().zip(early.as_ref()).and_then(|(kept, data)| name_in(kept, data.store));
+    let name = options.name_or_default(kept_name).map_err(Unusable::from)?;
+    let mut settings =
+        settings(options, name, &sockets, shard_count, shares.clients_max, (access, certificates));
     if let Some((kept, data)) = kept.as_ref().zip(early.as_ref()) {
         // Opening the shards converts the folder, after which the older build refuses it.
         check_name(kept, data.store, &settings)?;
@@ -127,7 +133,7 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let (shards, kept) = open_shards(&mut data, &shared, shares, options)?;
     shared.settings.store.get_or_init(|| data.store);
     warn(ignored::on_this_node(options, addresses, space_of(data.root()).map(|space| space.total_bytes)));
-    if Control::was_member(&kept) {
+    if Control::was_member(&kept) && !is_bare {
         note_return(options);
     }
     let options = &choose_start(options, &shared, &kept);
@@ -152,7 +158,12 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let admin =
         admin::start(shared.clone(), hub, sockets.admin, early_http.recv().unwrap_or_default(), admin_calls)?;
     super::systemd::notify("READY=1");
-    compare_with_cluster(options, &shared);
+    if let Some(view) = wait_for_cluster(&shared) {
+        compare_with_cluster(options, &shared, &view);
+        if is_bare {
+            welcome::lines(options, &shared.settings, &view).iter().for_each(|line| tracing::info!("{line}"));
+        }
+    }
     // The panic has said where; nothing may be answered from a machine in an unknown state.
     let join = |thread: JoinHandle<_>| thread.join().unwrap_or_else(|_| std::process::abort());
     let stopped: Vec<Stopped> = threads.into_iter().map(join).collect();
@@ -191,18 +202,23 @@ fn note_return(options: &ServerOptions) {
     );
 }
 
-/// Waits until the node is a member and has heard the others, and logs the settings that its cluster overrides.
-fn compare_with_cluster(options: &ServerOptions, shared: &Shared) {
+/// Waits until the node is a member and has heard the others. `None` if it is told to stop first.
+fn wait_for_cluster(shared: &Shared) -> Option<Arc<View>> {
     while shared.stage() == Stage::Running {
         if let Some(view) = shared.view().filter(|view| view.folder != Folder::Unchecked) {
-            warn(ignored::in_cluster(options, &view));
-            // The manual advises to switch `default` off, so this is no warning.
-            if let Some(note) = ignored::of_password(options, &shared.settings.access) {
-                tracing::info!("{note}");
-            }
-            return;
+            return Some(view);
         }
         std::thread::sleep(VIEW_PAUSE);
+    }
+    None
+}
+
+/// Logs the settings that the cluster overrides.
+fn compare_with_cluster(options: &ServerOptions, shared: &Shared, view: &View) {
+    warn(ignored::in_cluster(options, view));
+    // The manual advises to switch `default` off, so this is no warning.
+    if let Some(note) = ignored::of_password(options, &shared.settings.access) {
+        tracing::info!("{note}");
     }
 }
 
@@ -264,9 +280,10 @@ fn heed_members(
     shared.loading.send_replace(Some(LISTENING));
     let Some(member) = listen_for_members(peers, &shared.settings.certificates) else { return Ok(()) };
     Err(format!(
-        "--bootstrap would begin a new cluster on an empty data folder, but this node is a member of one that lives: {} knocks at {}; \
-         {so_far}. If the disk of {} is not mounted, mount it and start again. If its data is lost, start with --join and the --peer \
-         address of {} in place of --bootstrap: the others refill it. If you do want a new cluster here, stop the old members first",
+        "this start would begin a new cluster on an empty data folder, but this node is a member of one that lives: {} knocks at {}; \
+         {so_far}. If the disk of {} is not mounted, mount it and start again. If its folder is elsewhere, give that as --data. If its \
+         data is lost, start without --bootstrap, with its --name, and with --join and the --peer address of {}: the others refill it. \
+         If you do want a new cluster here, stop the old members first",
         member.name,
         options.peer,
         options.data.display(),
@@ -339,6 +356,7 @@ impl Sockets {
 /// All settings but the number of the data folder, which is known once the shards are open.
 fn settings(
     options: &ServerOptions,
+    name: String,
     sockets: &Sockets,
     shard_count: u8,
     connections_limit: u32,
@@ -359,9 +377,11 @@ fn settings(
     );
     let channels = Arc::new(Channels::new(budget.bytes_max()));
     NodeSettings {
-        name: options.name.clone(),
+        name,
         store: OnceLock::new(),
-        starts_standalone: options.mode == ModeFlag::Redis,
+        // A node that joins cannot tell the mode of its cluster from a default.
+        starts_standalone: options.mode == ModeFlag::Redis
+            && (options.join.is_none() || options.given.value("mode").is_some()),
         listen: told(sockets.address_of(Port::Clients), advertised.and_then(|advertised| advertised.port))
             .unwrap_or_else(|| options.listen.clone()),
         listen_plain: sockets.address_of(Port::Plain),
@@ -515,16 +535,19 @@ fn check_seed(options: &ServerOptions, addresses: Addresses) -> Result<(), Failu
 
 /// Neither flag nor folder says which cluster it is to be.
 fn homeless() -> Failure {
-    let message = "this data folder belongs to no cluster yet: pass --bootstrap to create one, or --join with the peer \
-                   address of a node of one";
+    let message = "this data folder belongs to no cluster yet. If it should, check --data and mount its volume. Otherwise pass \
+                   --bootstrap to create a cluster, or --join with the peer address of a node of one";
     Failure { message: message.into(), status: 2 }
+}
+
+/// The name of the member whose folder this is. A restored folder has none yet.
+fn name_in(kept: &Kept, store: u64) -> Option<String> {
+    Control::name_kept(kept, store).filter(|name| !name.is_empty())
 }
 
 /// Refuses the folder of another node.
 fn check_name(kept: &Kept, store: u64, settings: &NodeSettings) -> Result<(), Failure> {
-    // A restored folder has no name yet.
-    let is_another = |name: &String| !name.is_empty() && *name != settings.name;
-    if let Some(name) = Control::name_kept(kept, store).filter(is_another) {
+    if let Some(name) = name_in(kept, store).filter(|name| *name != settings.name) {
         let message = format!(
             "the data folder {} belongs to node {name}: start it with --name {name}, or give node {} a --data folder of its own",
             settings.data_dir, settings.name
@@ -677,7 +700,7 @@ fn watch_signals(
     use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
     let failed = |error: std::io::Error| format!("signals cannot be watched: {error}");
     let mut signals = signal_hook::iterator::Signals::new([SIGTERM, SIGINT]).map_err(failed)?;
-    if access.has_file() || certificates.is_on() || settings.is_some() {
+    if access.file().is_some() || certificates.is_on() || settings.is_some() {
         signals.add_signal(SIGHUP).map_err(failed)?;
     }
     let handle = signals.handle();

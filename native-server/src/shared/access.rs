@@ -1,4 +1,4 @@
-//! Who may use this node: the cluster's users, and the password of `--password-file`.
+//! Who may use this node: the cluster's users, and the password of `--password-file` or `KVORUM_PASSWORD`.
 //!
 //! The cluster decides its [`Users`] with the topology, and [`Access`] holds those in force on this node. A client that has not
 //! logged in is the user `default` if that needs no password. `access` knows commands only by name, and no sockets.
@@ -16,7 +16,9 @@ mod watch;
 mod tests;
 
 pub use audit::{Actor, Audit, Denial, Denied};
-pub use password::{Digest, random, read_password, warning_about};
+pub use password::{
+    Digest, PASSWORD_VARIABLE, Password, PasswordSource, random, read_password, warning_about,
+};
 pub use proof::{Challenge, Proof, Verdict};
 pub use rule::{KeyUse, Rule, Secret, as_word};
 pub use user::User;
@@ -28,7 +30,7 @@ use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::{Duration, Instant};
@@ -52,7 +54,7 @@ pub struct Access(Arc<Parts>);
 
 #[derive(Default)]
 struct Parts {
-    file: Option<PathBuf>,
+    source: Option<PasswordSource>,
     /// `--unlock-default-user`.
     is_unlocked: bool,
     state: RwLock<State>,
@@ -82,7 +84,7 @@ impl Port {
 
 #[derive(Default)]
 struct State {
-    /// The content of the password file.
+    /// The node's own password.
     password: Option<Vec<u8>>,
     /// What `users` was read from; `None` until the node has a topology.
     text: Option<Vec<u8>>,
@@ -167,15 +169,18 @@ impl fmt::Debug for Access {
 
 impl Access {
     /// Reads the password file, if there is one. An unlocked node ignores the cluster's rules for `default`.
-    pub fn read(file: Option<&Path>, is_unlocked: bool) -> Result<Access, Unusable> {
-        let access = Access(Arc::new(Parts { file: file.map(Into::into), is_unlocked, ..Parts::default() }));
+    pub fn read(source: Option<PasswordSource>, is_unlocked: bool) -> Result<Access, Unusable> {
+        let access = Access(Arc::new(Parts { source, is_unlocked, ..Parts::default() }));
         access.renew().map(|()| access)
     }
     /// Reads the file again. Clients that are logged in stay so.
     pub fn renew(&self) -> Result<(), Unusable> {
-        let Some(file) = &self.0.file else { return Ok(()) };
-        let password = read_password(file)?;
-        if let Some(warning) = warning_about(file, &password) {
+        let (password, place) = match &self.0.source {
+            None => return Ok(()),
+            Some(PasswordSource::File(file)) => (read_password(file)?, file.display().to_string()),
+            Some(PasswordSource::Variable(password)) => (password.0.clone(), PASSWORD_VARIABLE.into()),
+        };
+        if let Some(warning) = warning_about(place, &password) {
             tracing::warn!("{warning}");
         }
         self.0.state.write().unwrap_or_else(PoisonError::into_inner).password = Some(password);
@@ -183,16 +188,23 @@ impl Access {
     }
     /// Starts a thread that does so whenever the file changes. A pipe can be read only once, and is not watched.
     pub fn watch(&self) -> std::io::Result<()> {
-        let Some(file) = self.0.file.clone().filter(|file| file.is_file()) else { return Ok(()) };
+        let Some(file) = self.file().filter(|file| file.is_file()).map(Path::to_owned) else { return Ok(()) };
         let access = self.clone();
         std::thread::Builder::new()
             .name("password".into())
             .spawn(move || watch::run(&access, &file))
             .map(drop)
     }
-    /// Whether the node has a password file.
-    pub fn has_file(&self) -> bool {
-        self.0.file.is_some()
+    /// The node's password file, if it has one.
+    pub fn file(&self) -> Option<&Path> {
+        match &self.0.source {
+            Some(PasswordSource::File(file)) => Some(file),
+            _ => None,
+        }
+    }
+    /// Whether the node has a password of its own, from a file or from the variable.
+    pub fn has_password(&self) -> bool {
+        self.0.source.is_some()
     }
     fn state(&self) -> RwLockReadGuard<'_, State> {
         self.0.state.read().unwrap_or_else(PoisonError::into_inner)
@@ -207,7 +219,7 @@ impl Access {
         if self.0.is_unlocked {
             users.by_name.remove(DEFAULT);
         }
-        users.by_name.insert(DEFAULT.into(), users.default_user(self.has_file()).into());
+        users.by_name.insert(DEFAULT.into(), users.default_user(self.has_password()).into());
         let mut state = self.0.state.write().unwrap_or_else(PoisonError::into_inner);
         (state.text, state.users) = (Some(text.into()), users);
         Ok(())
@@ -224,7 +236,7 @@ impl Access {
         let (state, name) = (self.state(), as_word(name).ok_or(LoginError::Wrong)?);
         let is_provisional = state.text.is_none();
         let user = match is_provisional {
-            true if name == DEFAULT => state.users.default_user(self.has_file()).into(),
+            true if name == DEFAULT => state.users.default_user(self.has_password()).into(),
             true => return Err(LoginError::Undecided),
             false => state.users.by_name.get(name).ok_or(LoginError::Wrong)?.clone(),
         };
@@ -246,7 +258,7 @@ impl Access {
         let fresh = self.find(login.user.name.as_bytes()).ok()?;
         let user = &fresh.user;
         let is_confirmed =
-            user.is_on && (user.takes_any_password || user.takes_password_file && self.has_file());
+            user.is_on && (user.takes_any_password || user.takes_password_file && self.has_password());
         (user.id == login.user.id && (!login.is_provisional || is_confirmed)).then_some(fresh)
     }
     /// Checks a password, if that needs no slow hash.

@@ -1,8 +1,9 @@
 //! A setting that was given and has no effect is named in the log. One that was not given, or that fits, is not.
 
 use kvorum_tests::cluster::Cluster;
+use kvorum_tests::cluster_port::{add_cluster_port, master};
 use kvorum_tests::command_line::certificates;
-use kvorum_tests::node::Node;
+use kvorum_tests::node::{Node, complaint, kvorum};
 use kvorum_tests::problems::{wait_logged, wait_no_problems, wait_problem};
 use kvorum_tests::programs::root;
 use rustix::process::Signal;
@@ -113,6 +114,26 @@ fn one_redis_does_not_advise_its_own_mode() {
     let cluster = Cluster::lone(&["--mode", "redis"]);
     assert_eq!(cluster[0].client().ask(&["SELECT", "16"]).unwrap().error(), "ERR DB index is out of range");
     wait_no_problems(&cluster[0]);
+
+    let output = kvorum(&["keyspace", "shard", "0", "--yes", "--admin", &cluster[0].url()]);
+    assert!(output.status.success(), "{}", complaint(&output));
+    let refusal = cluster[0].client().ask(&words("SUNIONSTORE a b")).unwrap();
+    assert!(refusal.error().starts_with("CROSSSLOT") && !refusal.error().contains("--mode"), "{refusal:?}");
+}
+
+#[test]
+fn a_strong_cluster_does_not_advise_its_own_mode() {
+    let flags = ["--mode", "strong", "--single", "--partitions", "64"];
+    let cluster = Cluster::empty().start_with(1, &flags, add_cluster_port);
+    let output = kvorum(&["keyspace", "create", "2", "--admin", &cluster[0].url()]);
+    assert!(output.status.success(), "{}", complaint(&output));
+    let mut client = cluster[0].client();
+    client.ask(&words("SELECT 2")).unwrap();
+    let available = client.ask(&words("INCR a")).unwrap();
+    let single = master(&cluster[0]).ask(&words("GET a")).unwrap();
+    for (refusal, way) in [(available, "SELECT 1"), (single, "kvorum keyspace shard 0")] {
+        assert!(refusal.error().contains(way) && !refusal.error().contains("--mode strong"), "{refusal:?}");
+    }
 }
 
 #[test]
@@ -178,7 +199,8 @@ fn compose_gives_no_mode_by_itself() {
     );
     let mut cluster = Cluster::empty();
     let node = cluster.add(&["--bootstrap", "--partitions", "64"]);
-    for mode in ["redis", ""] {
+    node.has_default_mode = true;
+    for mode in ["available", ""] {
         node.variables = vec![("KVORUM_MODE", mode.into())];
         expect(node, "", &[]);
     }

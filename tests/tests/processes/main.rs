@@ -5,6 +5,7 @@
 //! A test waits for a condition, for at most `PATIENCE`, and prints its timings. If it has to race one of the server's
 //! own timers, its name ends in `_on_a_quiet_machine` and its comment names the timer. Such a test runs alone.
 
+mod first_start;
 mod one_node;
 mod one_order;
 mod one_redis;

@@ -9,6 +9,8 @@ mod writers;
 
 use kvorum_tests::cluster::{Cluster, wait_agreed, wait_whole};
 use kvorum_tests::node::{Node, PATIENCE, binary, kvorum};
+use kvorum_tests::problems::wait_no_problems;
+use kvorum_tests::resp::Reply;
 use kvorum_tests::say;
 use kvorum_tests::wait::until;
 use rustix::process::Signal;
@@ -82,6 +84,37 @@ fn assert_nothing_lost(nodes: &mut [Node], writers: Writers) {
     say(written.summary());
     wait_agreed(nodes, 5 * PATIENCE);
     nodes.iter().for_each(|node| written.assert_kept(node));
+}
+
+/// The default mode was `available`. Compose gives an empty `KVORUM_MODE`, and the chart none.
+#[test]
+fn a_released_cluster_of_the_default_mode_keeps_it_with_its_old_settings() {
+    let prepare = |node: &mut Node| {
+        node.has_default_mode = true;
+        node.variables.push(("KVORUM_MODE", String::new()));
+    };
+    let Some(mut cluster) = start_released_with(3, &[], prepare) else { return };
+    assert_eq!(cluster[0].client().ask(&["SET", "order", "paid"]).unwrap(), Reply::ok());
+    let peers = format!("{},{}", cluster[1].peer, cluster[2].peer);
+    for index in [2, 1] {
+        cluster[index].terminate();
+        start_upgraded(&mut cluster, index);
+        cluster.wait_whole();
+    }
+    for begin in [&["--bootstrap"][..], &["--bootstrap-with", &peers]] {
+        cluster[0].terminate();
+        cluster[0].binary = binary();
+        cluster[0].spawn(begin);
+        cluster.wait_whole();
+        wait_gate_open(&cluster.nodes);
+        for node in &cluster.nodes {
+            wait_no_problems(node);
+            let mut client = node.client();
+            assert_eq!(client.ask(&["GET", "order"]).unwrap(), Reply::Bulk(b"paid".into()));
+            assert!(client.ask(&["INCR", "visits"]).unwrap().error().starts_with("NOAPSAFE"));
+            assert!(!node.log().contains("--mode"), "{}", node.log());
+        }
+    }
 }
 
 #[test]

@@ -89,7 +89,11 @@ fn the_files_in_deploy_name_only_settings_that_exist() {
         let variables: Vec<_> = words.filter_map(|word| word.strip_prefix("KVORUM_")).collect();
         assert!(!variables.is_empty(), "{file}");
         for variable in variables {
-            let setting = variable.trim_start_matches("SERVER_").to_lowercase().replace('_', "-");
+            let setting = variable
+                .trim_start_matches("SERVER_")
+                .trim_start_matches("DEFAULT_")
+                .to_lowercase()
+                .replace('_', "-");
             assert!(settings.contains(&format!("\n{setting} ")), "{file}: KVORUM_{variable}");
         }
     }

@@ -21,7 +21,8 @@ export class Node {
     Object.assign(this, { name, folder, first, flags, listen: `127.0.0.1:${listen}`, admin: `127.0.0.1:${admin}`, peer: `127.0.0.1:${peer}` });
   }
   start(variables = {}) {
-    const way = this.first === null ? ["--bootstrap"] : ["--join", this.first.peer];
+    const mode = this.flags.includes("--mode") ? [] : ["--mode", "available"];
+    const way = this.first === null ? ["--bootstrap", ...mode] : ["--join", this.first.peer];
     const { name, listen, admin, peer } = this;
     const data = join(this.folder, name);
     const options = ["--data", data, "--name", name, "--listen", listen, "--admin", admin, "--peer", peer, "--memory", "256M", ...PATIENT, ...way, ...this.flags];

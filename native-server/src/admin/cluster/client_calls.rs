@@ -188,10 +188,10 @@ async fn prepare(
     id: u64,
     change: Change,
 ) -> Result<(UsersRequest, usize), String> {
-    let (old, has_file) = (view.topology.users.clone(), admin.shared.settings.access.has_file());
+    let (old, has_password) = (view.topology.users.clone(), admin.shared.settings.access.has_password());
     let apply = move || {
         let mut users = Users::decode(&old).ok_or("the users of the cluster cannot be read")?;
-        let count = users.apply(id, &change, has_file)?;
+        let count = users.apply(id, &change, has_password)?;
         Ok((UsersRequest { old, new: users.encode()? }, count))
     };
     tokio::task::spawn_blocking(apply).await.map_err(|error| error.to_string())?

@@ -165,9 +165,10 @@ impl Admin {
         self.pool.keep(address, sender);
         Ok(match status {
             StatusCode::OK => Ok(body),
-            StatusCode::UNAUTHORIZED => {
-                Err("it refuses this node's password: give all nodes the same --password-file".into())
-            }
+            StatusCode::UNAUTHORIZED => Err(
+                "it refuses this node's password: give all nodes the same KVORUM_PASSWORD or --password-file"
+                    .into(),
+            ),
             _ => Err(format!(
                 "it answers {status}: {}",
                 body[..body.len().min(200)].trim_ascii().escape_ascii()

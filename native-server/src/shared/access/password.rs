@@ -9,9 +9,10 @@ use encoding_rs::{Encoding, UTF_8};
 use kvorum_core::base::{from_hex, to_hex};
 use ring::{digest, hmac, pbkdf2};
 use std::collections::HashSet;
+use std::ffi::OsString;
 use std::fmt;
 use std::num::NonZeroU32;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::{Mutex, Semaphore};
 
@@ -174,6 +175,38 @@ pub fn random<const BYTES: usize>() -> Result<[u8; BYTES], String> {
     Ok(bytes)
 }
 
+/// The variable that holds the password, for a node and for the command line.
+pub const PASSWORD_VARIABLE: &str = "KVORUM_PASSWORD";
+
+/// A password in clear, which `Debug` does not show.
+#[derive(Clone)]
+pub struct Password(pub Vec<u8>);
+
+impl fmt::Debug for Password {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("(hidden)")
+    }
+}
+
+impl Password {
+    /// Reads the value of [`PASSWORD_VARIABLE`]. As in a file, a line end after the password is no part of it: secrets of
+    /// Kubernetes and `.env` files from Windows often have one.
+    pub fn of_variable(value: OsString) -> Result<Password, String> {
+        one_line(value.into_encoded_bytes())
+            .map(Password)
+            .map_err(|why| format!("{PASSWORD_VARIABLE}: {why}"))
+    }
+}
+
+/// Where a node's own password comes from.
+#[derive(Debug, Clone)]
+pub enum PasswordSource {
+    /// `--password-file`, which is read again when it changes.
+    File(PathBuf),
+    /// [`PASSWORD_VARIABLE`].
+    Variable(Password),
+}
+
 /// The first line of the file, which has no other.
 pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
     use std::io::Read;
@@ -182,7 +215,7 @@ pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
     let opened = std::fs::File::open(file).map_err(|error| Unusable::of_file(failed(&error), &error))?;
     opened.take(BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| failed(&error))?;
     if bytes.len() as u64 > BYTES_MAX {
-        return Err(failed(&format!("a password has at most {BYTES_MAX} bytes")).into());
+        return Err(failed(&too_long()).into());
     }
     // Editors on Windows put a byte-order mark first. PowerShell writes UTF-16, and Notepad can.
     if let Some((encoding, mark_bytes)) = Encoding::for_bom(&bytes) {
@@ -197,20 +230,28 @@ pub fn read_password(file: &Path) -> Result<Vec<u8>, Unusable> {
     } else if looks_like_utf16(&bytes) {
         return Err(failed(&"it looks like UTF-16 without a byte-order mark: save it as UTF-8").into());
     }
+    Ok(one_line(bytes).map_err(|why| failed(&why))?)
+}
+
+fn too_long() -> String {
+    format!("a password has at most {BYTES_MAX} bytes")
+}
+
+/// Takes the line end off a password.
+fn one_line(mut bytes: Vec<u8>) -> Result<Vec<u8>, String> {
     for end in *b"\n\r" {
         bytes.pop_if(|last| *last == end);
     }
     if bytes.is_empty() || bytes.contains(&b'\n') {
-        return Err(failed(&"it holds the password on one line, and nothing else").into());
+        return Err("it holds the password on one line, and nothing else".into());
     }
-    Ok(bytes)
+    if bytes.len() as u64 > BYTES_MAX { Err(too_long()) } else { Ok(bytes) }
 }
 
 /// Warns of spaces after a password, which nobody sees in the file. They stay part of it, for clients may send them.
-pub fn warning_about(file: &Path, password: &[u8]) -> Option<String> {
-    matches!(password.last(), Some(b' ' | b'\t')).then(|| {
-        format!("the password in {} ends with a space or a tab, which counts as part of it", file.display())
-    })
+pub fn warning_about(place: impl fmt::Display, password: &[u8]) -> Option<String> {
+    matches!(password.last(), Some(b' ' | b'\t'))
+        .then(|| format!("the password in {place} ends with a space or a tab, which counts as part of it"))
 }
 
 /// Whether every second byte is a control character, as in UTF-16 of an alphabet. Some zeros alone prove nothing: a password

@@ -6,7 +6,7 @@ fn access(text: &[u8]) -> Result<Access, String> {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("password");
     std::fs::write(&file, text).unwrap();
-    Ok(Access::read(Some(&file), false)?)
+    Ok(Access::read(Some(PasswordSource::File(file)), false)?)
 }
 
 fn set(users: &mut Users, id: u64, name: &str, rules: &str) -> Result<usize, String> {
@@ -37,7 +37,7 @@ fn a_password_is_the_one_line_of_its_file() {
         assert!(access(text).is_err());
     }
     assert!(
-        Access::read(Some(Path::new("/nowhere")), false)
+        Access::read(Some(PasswordSource::File("/nowhere".into())), false)
             .is_err_and(|why| why.message.contains("--password-file /nowhere"))
     );
     assert_eq!(format!("{:?}", access(b"s3cret").unwrap()), "by password");

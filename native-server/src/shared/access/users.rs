@@ -90,22 +90,22 @@ impl Users {
         self.changes.contains(&id)
     }
     /// The user `default` on a node with or without a password file. A node with a file always asks for a password.
-    pub(super) fn default_user(&self, has_file: bool) -> User {
+    pub(super) fn default_user(&self, has_password: bool) -> User {
         let mut user = match self.by_name.get(DEFAULT) {
             Some(user) => User::clone(user),
             None => User::parse(DEFAULT, 0, "on nopass ~* +@all").expect("these are rules"),
         };
-        if has_file && user.takes_any_password {
+        if has_password && user.takes_any_password {
             (user.takes_any_password, user.takes_password_file) = (false, true);
         }
         user
     }
     /// Applies a change under a random id, and returns how many users it concerned. Slow if it has passwords.
-    pub fn apply(&mut self, id: u64, change: &Change, has_file: bool) -> Result<usize, String> {
+    pub fn apply(&mut self, id: u64, change: &Change, has_password: bool) -> Result<usize, String> {
         let count = match change {
             Change::Set(name, rules) => {
                 let mut user = match self.by_name.get(name) {
-                    _ if name == DEFAULT => self.default_user(has_file),
+                    _ if name == DEFAULT => self.default_user(has_password),
                     Some(user) => User::clone(user),
                     None => User::new(name, id),
                 };
@@ -124,14 +124,15 @@ impl Users {
         };
         // Redis forgets such a mistake at its next start. A cluster does not.
         let can_manage = |user: &User| {
-            let has_password =
-                user.takes_any_password || user.takes_password_file && has_file || !user.passwords.is_empty();
+            let has_password = user.takes_any_password
+                || user.takes_password_file && has_password
+                || !user.passwords.is_empty();
             user.is_on && has_password && user.is_admin()
         };
-        if !can_manage(&self.default_user(has_file)) && !self.iter().any(|user| can_manage(user)) {
+        if !can_manage(&self.default_user(has_password)) && !self.iter().any(|user| can_manage(user)) {
             return Err("no user would be left that can log in and run ACL SETUSER; make one first".into());
         }
-        if has_file {
+        if has_password {
             // From now on a node that is started without the file is closed too.
             self.by_name.insert(DEFAULT.into(), self.default_user(true).into());
         }
