@@ -3,6 +3,9 @@
 //! A node stops when its standard input ends. So none outlives the demo, even if that is killed.
 
 mod node;
+mod orders;
+mod ports;
+mod report;
 
 use super::client::{Answer, Client};
 use super::exit::{DONE, MISTAKE, NOT_DONE, complain};
@@ -11,9 +14,9 @@ use crate::api::status::Status;
 use crate::shared::access::DEFAULT;
 use clap::{Args, ValueEnum};
 use kvorum_core::node::Code;
-use node::{Node, PORT_STEP};
+use node::Node;
+use ports::Ports;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -21,6 +24,10 @@ use std::time::{Duration, Instant};
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 const READY_WITHIN: Duration = Duration::from_secs(120);
+/// A node that somebody else has paused holds up the demo for so long.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// The ports of the next node begin so much higher.
+const PORT_STEP: u16 = 10;
 
 /// Flags of `kvorum demo`.
 #[derive(Debug, Args)]
@@ -31,8 +38,8 @@ pub struct DemoOptions {
     /// What the cluster is
     #[arg(long, default_value = "available")]
     mode: Mode,
-    /// Port for the clients of the first node. Its admin, peer and cluster ports follow it, and each further node adds 10
-    #[arg(long, value_name = "PORT", default_value_t = 7379, value_parser = clap::value_parser!(u16).range(1..))]
+    /// Port for the clients of the first node. Its admin, peer and cluster ports follow it, and each further node adds 10. With 0, each node takes free ports
+    #[arg(long, value_name = "PORT", default_value_t = 7379)]
     port: u16,
     /// Folder in which the data stays for the next run [default: a temporary one, which is removed]
     #[arg(long, value_name = "DIR")]
@@ -40,6 +47,12 @@ pub struct DemoOptions {
     /// Seconds after which a killed node starts again
     #[arg(long, value_name = "SECONDS", default_value_t = 15)]
     restart_after: u16,
+    /// Print one JSON object per line. The first has the addresses and process ids, and comes when the cluster is ready
+    #[arg(long)]
+    json: bool,
+    /// For tests: take the orders `kill NODE`, `pause NODE`, `resume NODE` and `restart NODE` from standard input, and stop when it ends. A killed node stays down
+    #[arg(long, requires = "json", conflicts_with = "restart_after")]
+    control: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -69,7 +82,7 @@ struct Cluster {
 }
 
 pub fn run(options: &DemoOptions) -> u8 {
-    let port_count = node::port_count(options.mode == Mode::Strong);
+    let port_count = Ports::count(options.mode == Mode::Strong);
     if options.port.checked_add((options.nodes - 1) * PORT_STEP + port_count).is_none() {
         complain(format!("--port {} leaves no room for the ports of {} nodes", options.port, options.nodes));
         return MISTAKE;
@@ -94,16 +107,12 @@ pub fn stop_with_input() {
     });
 }
 
-/// The terminal may be gone, which is no reason to stop differently.
-fn print(text: impl std::fmt::Display) {
-    let _ = writeln!(std::io::stdout(), "{text}");
-}
-
 fn run_in(root: &Path, options: &DemoOptions) -> Result<(), String> {
     if root.join(format!("n{}", options.nodes + 1)).exists() {
         return Err(format!("{} has a larger cluster: give its --nodes, or another folder", root.display()));
     }
     let mut cluster = Cluster::start(root, options)?;
+    let lines = options.control.then(|| orders::read(cluster.is_ending.clone()));
     if let Some(status) = cluster.wait_ready()? {
         if Mode::of(&status) != options.mode {
             return Err(format!(
@@ -111,13 +120,13 @@ fn run_in(root: &Path, options: &DemoOptions) -> Result<(), String> {
                 root.display()
             ));
         }
-        print(welcome(&cluster.nodes, options));
-        cluster.supervise(options.restart_after);
+        report::ready(&cluster.nodes, root, options);
+        match lines {
+            Some(lines) => orders::obey(&mut cluster, &lines),
+            None => cluster.supervise(options),
+        }
     }
-    print(match &options.data {
-        Some(root) => format!("stopping the cluster; its data stays in {}", root.display()),
-        None => "stopping the cluster, and removing its data".into(),
-    });
+    report::stopping(options);
     Ok(())
 }
 
@@ -130,17 +139,20 @@ impl Cluster {
         }
         for index in 0..options.nodes {
             let flags = match (cluster.nodes.first(), options.mode) {
-                (Some(first), _) => vec![format!("--join={}", first.peer())],
+                (Some(first), _) => vec![format!("--join={}", first.ports.peer())],
                 (None, Mode::Available) => vec!["--bootstrap".into(), "--mode=available".into()],
                 (None, Mode::Strong) => vec!["--bootstrap".into(), "--mode=strong".into()],
                 (None, Mode::Redis) => vec!["--bootstrap".into(), "--mode=redis".into()],
             };
-            let port = options.port + index * PORT_STEP;
-            cluster.nodes.push(Node::new(root, index + 1, port, options.mode == Mode::Strong, flags));
+            let ports = match options.port {
+                0 => Ports::free(options.mode == Mode::Strong)?,
+                first => Ports::fixed(first + index * PORT_STEP, options.mode == Mode::Strong),
+            };
+            cluster.nodes.push(Node::new(root, index + 1, ports, flags));
         }
-        let checked = cluster.nodes.iter().try_for_each(Node::check_ports);
+        let checked = cluster.nodes.iter_mut().try_for_each(|node| node.ports.clear());
         checked.map_err(|why| format!("{why}; choose others with --port"))?;
-        print("starting the cluster");
+        report::starting(options);
         cluster.nodes.iter_mut().try_for_each(Node::start)?;
         Ok(cluster)
     }
@@ -151,26 +163,39 @@ impl Cluster {
         !self.is_ending.load(Relaxed)
     }
 
-    /// Returns the status once each node is a ready member with its share and a quorum, or `None` if the demo is to end.
-    fn wait_ready(&mut self) -> Result<Option<Status>, String> {
+    /// Returns a status if the running nodes see each other and are ready. If all run, each must also have its share and a quorum.
+    fn status_if_ready(&self) -> Result<Status, String> {
         let admin_of = |node: &Node| AdminOptions {
-            admin: node.admin(),
+            admin: node.ports.admin(),
             certs: None,
             tls_ca: None,
             user: DEFAULT.into(),
             password_file: None,
             password: None,
         };
-        let clients: Vec<Client> = self.nodes.iter().map(|node| Client::new(&admin_of(node))).collect();
-        let is_whole = |status: &Status| {
-            status.moving == 0
-                && status.nodes.iter().filter(|node| node.state == "up").count() == clients.len()
-                && status.problems.iter().all(|problem| problem.code != Code::NoQuorum.name())
-        };
-        let status_if_ready = |client: &Client| {
-            client.get("/readyz")?.done()?;
-            client.get("/status").and_then(Answer::read::<Status>)
-        };
+        let running: Vec<&Node> = self.nodes.iter().filter(|node| node.is_running()).collect();
+        let are_all_running = running.len() == self.nodes.len();
+        let mut last = Err("no node runs".into());
+        for node in &running {
+            let client = Client::within(&admin_of(node), ANSWER_WITHIN);
+            let readiness = client.get("/readyz")?.done();
+            let status = client.get("/status").and_then(Answer::read::<Status>)?;
+            let is_up = |node: &&Node| status.nodes.iter().any(|it| it.name == node.name && it.state == "up");
+            let has_quorum = status.problems.iter().all(|problem| problem.code != Code::NoQuorum.name());
+            // Without a quorum a node may be unable to catch up until the others are back.
+            if are_all_running || has_quorum {
+                readiness?;
+            }
+            if !running.iter().all(is_up) || are_all_running && (status.moving > 0 || !has_quorum) {
+                return Err("not all nodes have joined".into());
+            }
+            last = Ok(status);
+        }
+        last
+    }
+
+    /// Returns the status once the cluster is ready, or `None` if the demo is to end.
+    fn wait_ready(&mut self) -> Result<Option<Status>, String> {
         let began = Instant::now();
         while self.goes_on() {
             for node in &mut self.nodes {
@@ -178,83 +203,43 @@ impl Cluster {
                     node.start()?;
                 }
             }
-            match clients.iter().map(status_if_ready).collect::<Result<Vec<Status>, String>>() {
-                Ok(mut statuses) if statuses.iter().all(is_whole) => return Ok(statuses.pop()),
-                statuses if began.elapsed() > READY_WITHIN => {
-                    let why = statuses.err().unwrap_or("not all nodes have joined".into());
+            match self.status_if_ready() {
+                Ok(status) => return Ok(Some(status)),
+                Err(why) if began.elapsed() > READY_WITHIN => {
                     return Err(format!(
                         "the cluster is not ready after {} s: {why}",
                         READY_WITHIN.as_secs()
                     ));
                 }
-                _ => {}
+                Err(_) => {}
             }
         }
         Ok(None)
     }
 
     /// Starts each node again that has ended, or could not start. The others serve meanwhile, and keep its data.
-    fn supervise(&mut self, restart_after: u16) {
+    fn supervise(&mut self, options: &DemoOptions) {
         let mut starts_at = vec![None; self.nodes.len()];
         while self.goes_on() {
             for (node, start_at) in self.nodes.iter_mut().zip(&mut starts_at) {
                 let why_down = if start_at.take_if(|at| *at <= Instant::now()).is_some() {
-                    restart(node).err()
+                    node.restart().map(|()| report::started(node, options)).err()
                 } else {
                     node.has_ended().map_or_else(Some, |has_ended| {
                         has_ended.then(|| format!("node {} has ended", node.name))
                     })
                 };
                 if let Some(why) = why_down {
-                    print(format!("{why}; it starts again in {restart_after} seconds"));
-                    *start_at = Some(Instant::now() + Duration::from_secs(restart_after.into()));
+                    report::down(node, &why, options);
+                    *start_at = Some(Instant::now() + Duration::from_secs(options.restart_after.into()));
                 }
             }
         }
     }
 }
 
-fn restart(node: &mut Node) -> Result<(), String> {
-    node.check_ports().map_err(|why| format!("node {} stays down: {why}", node.name))?;
-    node.start()?;
-    print(format!("node {} is back, as process {}", node.name, node.process_id().unwrap_or(0)));
-    Ok(())
-}
-
 impl Drop for Cluster {
     fn drop(&mut self) {
         self.nodes.iter_mut().for_each(Node::begin_stop);
     }
-}
-
-/// The addresses, and lines to try.
-fn welcome(nodes: &[Node], options: &DemoOptions) -> String {
-    let row = |node: &Node| {
-        let (name, id) = (&node.name, node.process_id().unwrap_or(0));
-        let cluster = node.cluster_port.map(|port| format!("cluster clients 127.0.0.1:{port:<5}   "));
-        let (port, cluster, admin) = (node.port, cluster.unwrap_or_default(), node.admin());
-        format!("  {name:<4} redis://127.0.0.1:{port:<5}   {cluster}http://{admin}/   process {id}\n")
-    };
-    let (first, last) = (&nodes[0], &nodes[nodes.len() - 1]);
-    let (database, note) = match options.mode {
-        Mode::Available => (" -n 1", "     # database 1 is strong, and has Redis's types"),
-        Mode::Strong | Mode::Redis => ("", ""),
-    };
-    let flags_of = |node: &Node| match node.cluster_port {
-        Some(port) => format!("-c -p {port}"),
-        None => format!("-p {}", node.port),
-    };
-    format!(
-        "\nThe cluster is ready. Each node serves clients, and a page that shows all nodes:\n\n{rows}\nTry:\n\n  \
-         redis-cli {one} set greeting hello\n  redis-cli {other} get greeting\n  \
-         redis-cli {one}{database} lpush jobs first{note}\n  curl http://{admin}/status\n  \
-         kill -9 {id}     # {name} comes back after {secs} seconds\n\nCtrl-C ends the cluster.",
-        rows = nodes.iter().map(row).collect::<String>(),
-        one = flags_of(first),
-        other = flags_of(last),
-        admin = first.admin(),
-        id = last.process_id().unwrap_or(0),
-        name = last.name,
-        secs = options.restart_after,
-    )
 }

@@ -6,9 +6,14 @@ use kvorum_tests::programs::{root, run};
 use kvorum_tests::resp::Client;
 use kvorum_tests::say;
 use kvorum_tests::wait::{until, until_true};
+use rustix::io::Errno;
+use rustix::net::{AddressFamily, SocketType};
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+use std::io::{BufRead, BufReader, Lines, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::process::{Child, Command};
+use std::path::Path;
+use std::process::{Child, ChildStdout, Command, Stdio};
 use tempfile::{NamedTempFile, TempDir};
 
 struct Demo {
@@ -53,6 +58,43 @@ impl Drop for Demo {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
     }
+}
+
+/// A demo on free ports that prints JSON.
+struct JsonDemo {
+    child: Child,
+    lines: Lines<BufReader<ChildStdout>>,
+}
+
+impl JsonDemo {
+    fn start(input: Stdio, flags: &[&str]) -> JsonDemo {
+        let mut command = Command::new(binary());
+        command.args(["demo", "--port", "0", "--json"]).args(flags).stdin(input).stdout(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        JsonDemo { lines: BufReader::new(child.stdout.take().unwrap()).lines(), child }
+    }
+
+    fn next(&mut self) -> Value {
+        serde_json::from_str(&self.lines.next().unwrap().unwrap()).unwrap()
+    }
+
+    fn order(&mut self, line: &str) -> Value {
+        writeln!(self.child.stdin.as_ref().unwrap(), "{line}").unwrap();
+        self.next()
+    }
+}
+
+impl Drop for JsonDemo {
+    fn drop(&mut self) {
+        if self.child.try_wait().unwrap().is_none() {
+            signal(&self.child.id().to_string(), Signal::TERM);
+        }
+        self.child.wait().unwrap();
+    }
+}
+
+fn address_of(node: &Value) -> SocketAddr {
+    node["url"].as_str().unwrap().strip_prefix("redis://").unwrap().parse().unwrap()
 }
 
 fn signal(process: &str, signal: Signal) {
@@ -160,4 +202,67 @@ fn no_node_outlives_a_killed_demo_and_a_named_folder_keeps_its_data() {
     let mut demo = Demo::start(addresses[0], &flags);
     wait_for_value(addresses[2], "kept");
     assert_eq!(demo.end(Signal::TERM), Some(0));
+}
+
+#[test]
+fn two_demos_on_free_ports_each_have_a_cluster_of_their_own() {
+    let start = || Demo::start(([127, 0, 0, 1], 0).into(), &["--mode", "redis", "--nodes", "1"]);
+    for mut demo in [std::thread::spawn(start), std::thread::spawn(start)].map(|it| it.join().unwrap()) {
+        let address = demo.word_after("redis://").parse().unwrap();
+        converse(&mut Client::connect(address, PATIENCE).unwrap(), "INCR k => 1");
+        assert_eq!(demo.end(Signal::TERM), Some(0));
+    }
+}
+
+#[test]
+fn a_demo_without_input_goes_on_and_prints_only_json() {
+    let mut demo = JsonDemo::start(Stdio::null(), &["--nodes", "1", "--restart-after", "1"]);
+    let ready = demo.next();
+    let node = &ready["nodes"][0];
+    assert_eq!((&ready["event"], &ready["pid"]), (&json!("ready"), &json!(demo.child.id())));
+    converse(&mut Client::connect(address_of(node), PATIENCE).unwrap(), "SET k kept => OK");
+    signal(&node["pid"].to_string(), Signal::KILL);
+    assert_eq!(demo.next(), json!({ "event": "down", "node": "n1", "reason": "node n1 has ended" }));
+    let started = demo.next();
+    assert!(started["event"] == "started" && started["pid"].is_u64() && started["pid"] != node["pid"]);
+    wait_for_value(address_of(node), "kept");
+    signal(&ready["pid"].to_string(), Signal::TERM);
+    assert!(demo.lines.next().is_none());
+    assert!(demo.child.wait().unwrap().success());
+}
+
+#[test]
+fn a_named_folder_keeps_its_data_on_other_free_ports() {
+    let folder = TempDir::new().unwrap();
+    for count in 1..=2 {
+        let flags = ["--mode", "redis", "--data", folder.path().to_str().unwrap()];
+        let mut demo = JsonDemo::start(Stdio::null(), &flags);
+        let address = address_of(&demo.next()["nodes"][1]);
+        converse(&mut Client::connect(address, PATIENCE).unwrap(), &format!("INCR k => {count}"));
+    }
+}
+
+#[test]
+fn each_order_gets_an_answer_and_a_killed_node_keeps_its_ports() {
+    let mut demo = JsonDemo::start(Stdio::piped(), &["--control", "--nodes", "1", "--mode", "strong"]);
+    let node = demo.next()["nodes"][0].take();
+    assert_eq!(demo.order("kill n1"), json!({ "event": "done", "order": "kill n1", "pid": null }));
+    // No client has connected to this port, so only the demo can be what keeps a socket from binding to it.
+    let port = u16::try_from(node["cluster_port"].as_u64().unwrap() + 1).unwrap();
+    let socket = rustix::net::socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
+    assert_eq!(rustix::net::bind(&socket, &SocketAddr::from(([127, 0, 0, 1], port))), Err(Errno::ADDRINUSE));
+    for (order, why) in [("kill n2", "no node `n2`"), ("stop n1", "an order is"), ("resume n1", "is down")] {
+        let answer = demo.order(order);
+        assert!(answer["event"] == "failed" && answer["reason"].as_str().unwrap().contains(why), "{answer}");
+    }
+    assert!(demo.order("restart n1")["pid"].is_u64());
+
+    demo.order("kill n1");
+    let folder = Path::new(node["log"].as_str().unwrap()).with_extension("");
+    std::fs::write(folder.join("node"), "damaged").unwrap();
+    let answer = demo.order("restart n1");
+    assert!(answer["reason"].as_str().unwrap().contains("n1 has ended by itself: "), "{answer}");
+    // Waiting closes its input.
+    assert!(demo.child.wait().unwrap().success());
+    assert!(!folder.exists());
 }

@@ -1,76 +1,100 @@
 //! One node of the demo: its ports, its folder, and its process.
 
+use super::ports::Ports;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use std::fs::{OpenOptions, read_to_string};
-use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// The ports of a node follow each other, and those of the next one begin so much higher.
-pub const PORT_STEP: u16 = 10;
-
-/// Those for clients, operators and peers, and then two for clients of Redis Cluster.
-pub fn port_count(has_cluster_port: bool) -> u16 {
-    if has_cluster_port { 5 } else { 3 }
-}
-
 pub struct Node {
     pub name: String,
-    /// For clients.
-    pub port: u16,
-    /// For clients of Redis Cluster.
-    pub cluster_port: Option<u16>,
+    pub ports: Ports,
     folder: PathBuf,
     flags: Vec<String>,
     process: Option<Child>,
+    /// By `pause`. A SIGSTOP from elsewhere is not noticed.
+    is_paused: bool,
 }
 
 impl Node {
     /// `flags` say how it begins or joins the cluster.
-    pub fn new(root: &Path, number: u16, port: u16, has_cluster_port: bool, flags: Vec<String>) -> Node {
-        let (name, cluster_port) = (format!("n{number}"), has_cluster_port.then_some(port + 3));
-        Node { folder: root.join(&name), name, port, cluster_port, flags, process: None }
+    pub fn new(root: &Path, number: u16, ports: Ports, flags: Vec<String>) -> Node {
+        let name = format!("n{number}");
+        Node { folder: root.join(&name), name, ports, flags, process: None, is_paused: false }
     }
 
-    pub fn admin(&self) -> String {
-        format!("127.0.0.1:{}", self.port + 1)
-    }
-
-    pub fn peer(&self) -> String {
-        format!("127.0.0.1:{}", self.port + 2)
+    pub fn log(&self) -> PathBuf {
+        self.folder.with_extension("log")
     }
 
     pub fn process_id(&self) -> Option<u32> {
         self.process.as_ref().map(Child::id)
     }
 
-    /// Fails if another program has one of its ports. The node might otherwise join that one's cluster.
-    pub fn check_ports(&self) -> Result<(), String> {
-        let mut ports = self.port..self.port + port_count(self.cluster_port.is_some());
-        ports.try_for_each(|port| match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
-            Ok(_) => Ok(()),
-            Err(error) => Err(format!("port {port} cannot be used: {error}")),
-        })
+    pub fn is_running(&self) -> bool {
+        self.process.is_some() && !self.is_paused
     }
 
     pub fn start(&mut self) -> Result<(), String> {
         let failed = |error: std::io::Error| format!("node {} cannot be started: {error}", self.name);
-        let log = OpenOptions::new().create(true).append(true).open(self.folder.with_extension("log"));
+        let log = OpenOptions::new().create(true).append(true).open(self.log());
         let mut command = Command::new(std::env::current_exe().map_err(failed)?);
         command.args(["demo-node", "--name", &self.name, "--memory", "256M", "--data"]).arg(&self.folder);
         command.args([
             "--listen",
-            &format!("127.0.0.1:{}", self.port),
+            &format!("127.0.0.1:{}", self.ports.first),
             "--admin",
-            &self.admin(),
+            &self.ports.admin(),
             "--peer",
-            &self.peer(),
+            &self.ports.peer(),
         ]);
-        command.args(self.cluster_port.map(|port| format!("--listen-cluster=127.0.0.1:{port}")));
+        command.args(self.ports.cluster().map(|port| format!("--listen-cluster=127.0.0.1:{port}")));
         // In a process group of its own it gets no Ctrl-C, so the demo does not take its end for a kill.
         command.args(&self.flags).process_group(0).stdin(Stdio::piped()).stdout(Stdio::null());
         self.process = Some(command.stderr(log.map_err(failed)?).spawn().map_err(failed)?);
+        self.is_paused = false;
         Ok(())
+    }
+
+    /// Starts it again, unless another program has taken one of its ports.
+    pub fn restart(&mut self) -> Result<(), String> {
+        self.ports.clear().map_err(|why| format!("node {} stays down: {why}", self.name))?;
+        self.start()
+    }
+
+    /// Returns when the process is gone, which it may be already.
+    pub fn kill(&mut self) -> Result<(), String> {
+        if let Some(process) = &mut self.process {
+            let ended = process.kill().and_then(|()| process.wait());
+            ended.map_err(|error| format!("node {} cannot be killed: {error}", self.name))?;
+        }
+        self.process = None;
+        Ok(())
+    }
+
+    /// Returns when all its threads stand still.
+    pub fn pause(&mut self) -> Result<(), String> {
+        let pid = self.signal(Signal::STOP)?;
+        // If it ends instead, its status stays for `has_ended`.
+        let changes = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        rustix::io::retry_on_intr(|| waitid(WaitId::Pid(pid), changes))
+            .map_err(|error| format!("node {} cannot be paused: {error}", self.name))?;
+        self.is_paused = true;
+        Ok(())
+    }
+
+    pub fn resume(&mut self) -> Result<(), String> {
+        self.signal(Signal::CONT)?;
+        self.is_paused = false;
+        Ok(())
+    }
+
+    fn signal(&self, signal: Signal) -> Result<Pid, String> {
+        let pid = self.process.as_ref().map(Pid::from_child);
+        let pid = pid.ok_or_else(|| format!("node {} is down: restart it first", self.name))?;
+        kill_process(pid, signal).map_err(|error| format!("node {} takes no signal: {error}", self.name))?;
+        Ok(pid)
     }
 
     /// Whether it has been killed or stopped since the last call. An error says why it has ended by itself.
@@ -82,7 +106,7 @@ impl Node {
         if status.code().is_none_or(|code| code == 0) {
             return Ok(true);
         }
-        let log = read_to_string(self.folder.with_extension("log")).unwrap_or_default();
+        let log = read_to_string(self.log()).unwrap_or_default();
         Err(format!("node {} has ended by itself: {}", self.name, log.lines().last().unwrap_or_default()))
     }
 
@@ -90,10 +114,7 @@ impl Node {
     pub fn begin_stop(&mut self) {
         if let Some(process) = &mut self.process {
             drop(process.stdin.take());
-            let _ = rustix::process::kill_process(
-                rustix::process::Pid::from_child(process),
-                rustix::process::Signal::CONT,
-            );
+            let _ = kill_process(Pid::from_child(process), Signal::CONT);
         }
     }
 }
