@@ -3,7 +3,7 @@
 // A terminal also signals the binary itself, which takes a quick repeat of a signal for the same one.
 import { spawn } from "node:child_process";
 import { constants } from "node:os";
-import { binaryPath } from "./index.js";
+import { binaryPath } from "./binary.js";
 
 const LOOK_EVERY_MS = 100;
 

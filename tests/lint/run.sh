@@ -21,7 +21,7 @@ while IFS= read -r -d '' file; do
   esac
   case "$file" in
     wasm/npm/test/*) ;;
-    wasm/npm/*.js | wasm/npm/*.mjs | wasm/npm/*.cjs | wasm/npm/*.ts) package+=("$file") ;;
+    wasm/npm/*.js | wasm/npm/*.mjs | wasm/npm/*.cjs | wasm/npm/*.ts | native-server/npm/*.[jt]s) package+=("$file") ;;
   esac
 done < <(git ls-files -z --cached --others --exclude-standard | grep -zvxFf tests/lint/exempt.txt)
 

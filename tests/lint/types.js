@@ -15,7 +15,7 @@ const program = ts.createProgram(files, {
   noEmit: true,
   target: ts.ScriptTarget.ES2023,
   module: ts.ModuleKind.NodeNext,
-  lib: ["lib.es2023.d.ts", "lib.esnext.disposable.d.ts", "lib.dom.d.ts", "lib.webworker.d.ts"],
+  lib: ["lib.es2024.d.ts", "lib.esnext.disposable.d.ts", "lib.dom.d.ts", "lib.webworker.d.ts"],
   types: ["node"],
   typeRoots: [fileURLToPath(new URL("node_modules/@types", import.meta.url))],
 });

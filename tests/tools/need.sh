@@ -128,10 +128,10 @@ for what in "$@"; do
       ;;
     venv)
       # A venv of our own: the system's Python is nobody's to change.
-      if ! .tools/venv/bin/python -c 'import redis, django_redis, limits, aiocache' >/dev/null 2>&1; then
+      if ! .tools/venv/bin/python -c 'import redis, django_redis, limits, aiocache, pytest' >/dev/null 2>&1; then
         python3 -m venv .tools/venv 2>/dev/null || { apt python3-venv; python3 -m venv .tools/venv; }
         .tools/venv/bin/pip -q install --disable-pip-version-check 'redis==8.1.0' \
-          'Django==5.2.20' 'django-redis==7.0.0' 'limits==5.8.0' 'aiocache==0.12.3'
+          'Django==5.2.20' 'django-redis==7.0.0' 'limits==5.8.0' 'aiocache==0.12.3' 'pytest==9.2.0'
       fi
       ;;
     linters)

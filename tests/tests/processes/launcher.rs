@@ -30,7 +30,7 @@ impl Project {
         for made in [&launcher, &modules.join(platform), &modules.join(".bin"), &folder.path().join("tmp")] {
             fs::create_dir_all(made).unwrap();
         }
-        for file in ["launch.js", "index.js"] {
+        for file in ["launch.js", "binary.js"] {
             fs::copy(root().join("native-server/npm").join(file), launcher.join(file)).unwrap();
         }
         run("chmod", &["+x", launcher.join("launch.js").to_str().unwrap()]);

@@ -107,6 +107,7 @@ mod zones;
 mod any_folder;
 mod clocks;
 mod failures;
+mod fixtures;
 mod full_disk;
 mod import_sources;
 mod incomplete_backups;
