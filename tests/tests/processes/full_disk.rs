@@ -522,6 +522,9 @@ fn a_pop_that_two_small_disks_cannot_store_is_refused_and_blocks_nothing() {
                 if length.integer() == Some(index as i64 + 1) { Ok(()) } else { Err(format!("{length:?}")) }
             });
         }
+        // An owner that lags does not hold the list yet, and so has room for the pop.
+        cluster.wait_whole();
+        cluster.wait_agreed(PATIENCE);
         if key == "f" {
             cluster[2].kill();
         }
