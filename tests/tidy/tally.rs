@@ -44,11 +44,12 @@ fn a_test_that_says_so_is_skipped_unless_it_fails() {
     let tests = "<testsuite>
         <testcase classname='s' name='a'><system-err>noise\n    12 ms</system-err></testcase>
         <testcase classname='s' name='b'><system-err>    SKIPPED: no root</system-err></testcase>
-        <testcase classname='s' name='c'><failure/><system-err>    SKIPPED: no root</system-err></testcase>
+        <testcase classname='s' name='c'><failure/><system-err>    SKIPPED: no root\nthread panicked at c.rs\nwhy</system-err></testcase>
     </testsuite>";
     std::fs::write(&report, tests).expect("the folder can be written");
     let output = Command::new(root().join("tests/tools/figures.py")).arg(&report).output().expect("it runs");
     std::fs::remove_file(report).expect("the file is ours");
-    let wanted = "s a\n    12 ms\ns b\n    SKIPPED: no root\n1 of the passed tests skipped their work\n";
+    let wanted = "s a\n    12 ms\ns b\n    SKIPPED: no root\n1 of the passed tests skipped their work\n\
+                  failed: s c\n    thread panicked at c.rs\n    why\n";
     assert_eq!(String::from_utf8_lossy(&output.stdout), wanted);
 }
