@@ -521,10 +521,12 @@ fn a_pop_that_two_small_disks_cannot_store_is_refused_and_blocks_nothing() {
                 let length = client.ask(&["LLEN", key]).unwrap();
                 if length.integer() == Some(index as i64 + 1) { Ok(()) } else { Err(format!("{length:?}")) }
             });
+            // An owner that lags far behind holds little of the list, and so has room for the pop.
+            if index % 10 == 9 {
+                cluster.wait_agreed(PATIENCE);
+            }
         }
-        // An owner that lags does not hold the list yet, and so has room for the pop.
         cluster.wait_whole();
-        cluster.wait_agreed(PATIENCE);
         if key == "f" {
             cluster[2].kill();
         }
