@@ -139,7 +139,7 @@ impl fmt::Display for Remedy {
             Remedy::ChooseCluster { others, peer } => write!(
                 f,
                 "if the cluster of {others} is the right one, stop this node and its members, move their folders aside, and start them with their \
-                 own volumes or with --join {peer} instead of --bootstrap; otherwise stop {others}; delete no folder"
+                 own volumes, or with their --name and --join {peer} and no --bootstrap; otherwise stop {others}; delete no folder"
             ),
             Remedy::AwaitReturn(name) => write!(
                 f,

@@ -114,10 +114,12 @@ fn run_in(root: &Path, options: &DemoOptions) -> Result<(), String> {
     let mut cluster = Cluster::start(root, options)?;
     let lines = options.control.then(|| orders::read(cluster.is_ending.clone()));
     if let Some(status) = cluster.wait_ready()? {
-        if Mode::of(&status) != options.mode {
+        let mode = Mode::of(&status);
+        if mode != options.mode {
             return Err(format!(
-                "{} has a cluster of the other --mode: give that, or another folder",
-                root.display()
+                "{} has a cluster of --mode {}: give that, or another folder",
+                root.display(),
+                mode.to_possible_value().expect("no mode is hidden").get_name()
             ));
         }
         report::ready(&cluster.nodes, root, options);

@@ -23,8 +23,8 @@ const EQUIVALENTS: &[(&str, &str)] = &[
     ),
     (
         "maxmemory maxmemory-policy",
-        "give --memory BYTES, and what does not fit stays on disk. To evict keys instead, run `kvorum keyspace alter 0 \
-         --max-bytes BYTES --evict random`",
+        "give --memory BYTES, and what does not fit stays on disk. To evict keys instead, give the cache a database of its own, and \
+         run `kvorum keyspace alter NUMBER --max-bytes BYTES --evict random --ttl-max TIME`",
     ),
     ("maxclients", "give --max-connections COUNT"),
     ("loglevel", "give --log LEVEL"),

@@ -171,10 +171,15 @@ fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
         if wanted != found && mode == "strong" && known.is_strong() {
             changes += &change_of(number, is_single);
         } else if wanted != found {
-            let fitting = if number == 0 { format!("with `{wanted}`") } else { "whose settings fit".into() };
+            let first = &topology.keyspaces[0];
+            let founding = match topology.settings.standalone {
+                true => "--mode redis".into(),
+                false => flags(&word(&first.mode), &word(&first.resolve), topology.is_single(first.id)),
+            };
+            let found = if status.standalone { "--mode redis".into() } else { found };
             return Err(format!(
                 "keyspace {number} has `{wanted}` in the backup and `{found}` in the cluster, which cannot change: begin a \
-                 cluster {fitting}"
+                 cluster with `{founding}`, and create no keyspaces in it"
             ));
         }
     }

@@ -75,7 +75,7 @@ pub fn on_this_node(options: &ServerOptions, addresses: Addresses, disk_bytes: O
     cases.into_iter().filter_map(warning).collect()
 }
 
-/// The warnings about founding flags that differ from what the cluster has.
+/// The warnings about founding flags that differ from what the cluster has, and about a cluster port that it cannot serve yet.
 pub fn in_cluster(options: &ServerOptions, view: &View) -> Vec<String> {
     let Some(first) = view.topology.keyspace(KeyspaceId(0)) else { return Vec::new() };
     let (birth, placement) = (options.birth(0), view.topology.settings.placement);
@@ -142,7 +142,10 @@ pub fn in_cluster(options: &ServerOptions, view: &View) -> Vec<String> {
         _ => None,
     };
     let warning = |flag| Some(format!("{} is ignored: {}", options.given.text(flag)?, why_ignored(flag)?));
-    FOUNDING.into_iter().filter_map(warning).collect()
+    let idle_port = options.given.text("listen-cluster").filter(|_| is_single).map(|flag| {
+        format!("{flag} serves no keys while database 0 is single: run `kvorum keyspace shard 0`, or leave the flag out")
+    });
+    FOUNDING.into_iter().filter_map(warning).chain(idle_port).collect()
 }
 
 /// The note that the cluster's rules for `default` override the node's password. That still serves between nodes.

@@ -161,7 +161,9 @@ pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     if let Some(view) = wait_for_cluster(&shared) {
         compare_with_cluster(options, &shared, &view);
         if is_bare {
-            welcome::lines(options, &shared.settings, &view).iter().for_each(|line| tracing::info!("{line}"));
+            welcome::lines(options, addresses, &shared.settings, &view)
+                .iter()
+                .for_each(|line| tracing::info!("{line}"));
         }
     }
     // The panic has said where; nothing may be answered from a machine in an unknown state.
@@ -282,7 +284,8 @@ fn heed_members(
     Err(format!(
         "this start would begin a new cluster on an empty data folder, but this node is a member of one that lives: {} knocks at {}; \
          {so_far}. If the disk of {} is not mounted, mount it and start again. If its folder is elsewhere, give that as --data. If its \
-         data is lost, start without --bootstrap, with its --name, and with --join and the --peer address of {}: the others refill it. \
+         data is lost, start it with --join, its former --name and no --bootstrap, and the others refill it; `kvorum status` \
+         at {} shows that name, and the peer addresses for --join. \
          If you do want a new cluster here, stop the old members first",
         member.name,
         options.peer,
@@ -363,7 +366,8 @@ fn settings(
     (access, certificates): Secrets,
 ) -> NodeSettings {
     let (advertised, own) = (options.advertise.as_ref(), advertise::own_addresses());
-    let own = if options.peer.starts_with('*') { advertise::preferring_ipv4(own) } else { own };
+    let has_star = [&options.listen, &options.admin, &options.peer].iter().any(|text| text.starts_with('*'));
+    let own = if has_star { advertise::preferring_ipv4(own) } else { own };
     let told = |bound: Option<SocketAddr>, port: Option<u16>| {
         bound.map(|it| advertise::told(SocketAddr::new(it.ip(), port.unwrap_or(it.port())), advertised, &own))
     };

@@ -1,6 +1,6 @@
 //! What a bare `kvorum server` tells its user: where clients connect, where the dashboard is, and how a second node joins.
 
-use super::options::ServerOptions;
+use super::options::{Addresses, ServerOptions};
 use crate::command::NodeSettings;
 use kvorum_core::node::mode_of;
 use kvorum_core::ring::View;
@@ -10,18 +10,29 @@ use std::net::SocketAddr;
 const PORT_STEP: u16 = 10;
 
 /// The lines for the log, once the node knows its cluster.
-pub fn lines(options: &ServerOptions, node: &NodeSettings, view: &View) -> Vec<String> {
+pub fn lines(options: &ServerOptions, bound: Addresses, node: &NodeSettings, view: &View) -> Vec<String> {
     let NodeSettings { name, listen, admin, data_dir, .. } = node;
     let login = if node.access.is_open() { "" } else { ", with the password" };
+    // The address that a container announces is its own, and its user reaches it through a published port.
+    let locally = |address: SocketAddr| match address.ip().is_unspecified() {
+        true => {
+            format!(" (on this machine localhost:{}; a container has to publish that port)", address.port())
+        }
+        false => String::new(),
+    };
     let mut lines = vec![
         format!("node {name} keeps its data in {data_dir}, and its cluster has --mode {}", mode_of(view)),
-        format!("Redis clients connect to redis://{listen}{login}"),
-        format!("the dashboard is at http://{admin}/"),
+        format!("Redis clients connect to redis://{listen}{login}{}", locally(bound.listen)),
+        format!("the dashboard is at http://{admin}/{}", locally(bound.admin)),
     ];
     if view.topology.members.len() == 1 {
         lines.extend(second_node(options, node));
         lines.push(other_machines(node));
     }
+    lines.push(format!(
+        "once its cluster has other members, start this node with --data {data_dir}. It then refuses to start if that folder is \
+         missing, instead of beginning a new cluster"
+    ));
     lines
 }
 

@@ -164,7 +164,7 @@ fn the_strong_demo_serves_a_cluster_client_at_the_port_that_it_names() {
     }
     assert_eq!(demo.end(Signal::TERM), Some(0));
     let output = kvorum(&[&["demo", "--port", &addresses[0].port().to_string()], &data[..]].concat());
-    assert!(complaint(&output).contains("the other --mode"), "{output:?}");
+    assert!(complaint(&output).contains("a cluster of --mode strong"), "{output:?}");
 }
 
 #[test]
@@ -195,7 +195,7 @@ fn no_node_outlives_a_killed_demo_and_a_named_folder_keeps_its_data() {
         assert!(output.status.code() == Some(1) && complaint(&output).contains(why), "{output:?}");
     };
     refuses(&["--nodes", "2"], "has a larger cluster");
-    refuses(&["--mode", "redis"], "the other --mode");
+    refuses(&["--mode", "redis"], "a cluster of --mode available");
     let taken = TcpListener::bind(addresses[1]).unwrap();
     refuses(&[], "choose others with --port");
     drop(taken);

@@ -161,18 +161,24 @@ fn a_bare_server_begins_resumes_and_tells_how_a_second_node_joins() {
 
     let server = first.start("server");
     assert_eq!(first.incr(None), Reply::Integer(2));
+    let advised =
+        first.logged_after("other members, start this node with ").split('.').next().unwrap().to_owned();
     let joined = first.start_second_in(&second);
     assert_eq!(second.incr(None), Reply::Integer(3));
 
     // A folder knows its name.
     drop(joined);
-    let _joined = second.start("server --data kvorum-data-2");
+    let joined = second.start("server --data kvorum-data-2");
     assert_eq!(second.status()["node"], "n2");
 
     // The first node is started in the wrong directory.
     drop(server);
     fs::rename(first.home.path().join("kvorum-data"), first.home.path().join("elsewhere")).unwrap();
     assert!(first.fail("server", 1).contains("n2 knocks"));
+
+    // With the flag that its log has advised, it refuses also while the others are down.
+    drop(joined);
+    assert!(first.fail(&format!("server {advised}"), 2).contains("belongs to no cluster yet"));
     assert!(!first.home.path().join("kvorum-data").exists());
 }
 
@@ -225,6 +231,8 @@ fn a_lone_container_needs_only_a_password_and_opens_its_peer_port_with_certifica
     );
     assert!(container.incr(None).error().starts_with("NOAUTH"));
     assert_eq!(container.incr(Some(PASSWORD)), Reply::Integer(1));
+    let local = format!("localhost:{}", container.listen.port());
+    assert!(container.logged_after("clients connect to").contains(&local));
     drop(server);
 
     let certs = certificates(container.home.path(), "ours", "n1");
@@ -346,6 +354,22 @@ fn only_quorums_and_siblings_imply_the_mode_available_and_no_implied_mode_is_a_p
         assert_eq!(status["standalone"] == true, flags.is_empty());
         assert!(!cluster[0].log().contains("--mode"), "{}", cluster[0].log());
     }
+}
+
+#[test]
+fn the_advice_for_maxmemory_makes_a_cache_that_evicts_keys_without_an_expiry() {
+    let terminal = Terminal::new();
+    let refusal = terminal.fail("server --maxmemory-policy allkeys-lru", 2);
+    let advice = refusal.split("run `kvorum ").nth(1).unwrap().split('`').next().unwrap();
+    let _server = terminal.start("server");
+    let altered = terminal.run(&advice.replace("NUMBER", "2").replace("BYTES", "64K").replace("TIME", "1d"));
+    assert!(altered.status.success(), "{}", complaint(&altered));
+    let mut client = Client::connect(terminal.listen, PATIENCE).unwrap();
+    client.ask(&["SELECT", "2"]).unwrap();
+    for key in 0..100 {
+        assert_eq!(client.ask(&["SET", &key.to_string(), &"x".repeat(2_000)]).unwrap(), Reply::ok());
+    }
+    assert!(client.ask(&["DBSIZE"]).unwrap().integer().unwrap() < 50);
 }
 
 #[test]

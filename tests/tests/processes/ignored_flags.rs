@@ -130,6 +130,7 @@ fn a_strong_cluster_does_not_advise_its_own_mode() {
     let mut client = cluster[0].client();
     client.ask(&words("SELECT 2")).unwrap();
     let available = client.ask(&words("INCR a")).unwrap();
+    wait_logged(&cluster[0], "serves no keys while database 0 is single");
     let single = master(&cluster[0]).ask(&words("GET a")).unwrap();
     for (refusal, way) in [(available, "SELECT 1"), (single, "kvorum keyspace shard 0")] {
         assert!(refusal.error().contains(way) && !refusal.error().contains("--mode strong"), "{refusal:?}");

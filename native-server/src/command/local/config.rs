@@ -187,8 +187,11 @@ fn set(args: Args<'_>, session: &Session, node: &dyn NodeFacts) -> Result<(), Co
                 "maxmemory" | "maxmemory-policy" => {
                     return Err(failed(
                         "Kvorum keeps on disk what does not fit in memory; to make one database a cache that evicts, use \
-                         `kvorum keyspace alter NUMBER --max-bytes SIZE --evict random`",
+                         `kvorum keyspace alter NUMBER --max-bytes SIZE --evict random --ttl-max TIME`",
                     ));
+                }
+                "requirepass" => {
+                    return Err(failed("restart the nodes with the variable KVORUM_PASSWORD, or use ACL SETUSER"));
                 }
                 "save" | "appendonly" => return Err(failed("Kvorum logs every write; `kvorum backup` makes a copy")),
                 "appendfsync" => return Err(failed("use `kvorum keyspace alter --durability`")),
