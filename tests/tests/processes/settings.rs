@@ -39,7 +39,7 @@ fn settings_come_from_flags_variables_and_a_file_in_this_order() {
     assert_eq!(line("max-connections"), "78 KVORUM_MAX_CONNECTIONS");
     assert_eq!(line("memory"), format!("64M {path}"));
     assert_eq!(line("listen"), "127.0.0.1:7379 default");
-    assert_eq!(line("data"), "- default");
+    assert_eq!(line("data"), "kvorum-data default");
     assert!(!shown.contains('\u{1b}'), "text of users moves no cursor: {shown}");
 }
 
@@ -89,11 +89,11 @@ fn a_mistake_in_the_settings_is_found_before_a_node_meets_it() {
 fn a_variable_that_is_no_setting_is_named_without_its_value_and_the_node_starts() {
     let mut cluster = Cluster::empty();
     let node = cluster.add(&["--partitions", "64"]);
-    node.variables = vec![("KVORUM_PASSWORD", "s3cret".into()), ("KVORUM_SERVICE_HOST", "kvorum".into())];
+    node.variables = vec![("KVORUM_PASWORD", "s3cret".into()), ("KVORUM_SERVICE_HOST", "kvorum".into())];
     node.spawn(&["--bootstrap"]);
     node.wait_ready();
     node.terminate();
     let log = node.log();
-    assert!(log.lines().any(|line| line.contains("WARN") && line.contains("KVORUM_PASSWORD")), "{log}");
+    assert!(log.lines().any(|line| line.contains("WARN") && line.contains("KVORUM_PASWORD")), "{log}");
     assert!(!log.contains("s3cret") && !log.contains("KVORUM_SERVICE_HOST"), "{log}");
 }
