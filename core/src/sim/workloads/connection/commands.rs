@@ -2,9 +2,10 @@
 
 use super::Node;
 use crate::command::{
-    Args, CommandError, OwnedArgs, Queued, Replies, Route, Session, Verb, Written, call_of, err, is, route,
-    unknown_command, unknown_subcommand, wrong_arity,
+    Args, CommandError, OwnedArgs, Queued, Replies, Route, Session, Verb, Written, call_of, err, is,
+    mode_advice, route, unknown_command, unknown_subcommand, wrong_arity,
 };
+use crate::node::mode_of;
 use crate::value::{Call, Definition};
 use alloc::{format, string::ToString, sync::Arc, vec::Vec};
 
@@ -96,7 +97,11 @@ pub(super) fn plan(
     } else {
         parsed.and_then(|parsed| run(session, client, (args, parsed), node, out))
     };
-    let route = planned.map_err(|error| out.error(error.code, &error.message)).ok().flatten();
+    let refuse = |error: CommandError| {
+        let advice = node.view.as_deref().and_then(|view| mode_advice(&error, mode_of(view)));
+        out.error(error.code, &[&error.message, advice.unwrap_or_default()].concat());
+    };
+    let route = planned.map_err(refuse).ok().flatten();
     let written = if route.is_some() { Written::Nothing } else { Written::Answer };
     (route, written)
 }
