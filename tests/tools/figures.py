@@ -25,7 +25,8 @@ def main(report: Path) -> None:
         lines = test.findtext("system-err", "").splitlines()
         if test.find("failure") is not None or test.find("error") is not None:
             panic = list(dropwhile(lambda line: " panicked at " not in line, lines))[:PANIC_LINE_COUNT]
-            failures += [f"failed: {test.get('classname')} {test.get('name')}", *(INDENT + line[:PANIC_LINE_CHARS_MAX] for line in panic)]
+            failures.append(f"failed: {test.get('classname')} {test.get('name')}")
+            failures += [INDENT + line[:PANIC_LINE_CHARS_MAX] for line in panic]
             continue
         said = [line for line in lines if line.startswith(INDENT)]
         if said:

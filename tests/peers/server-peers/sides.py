@@ -78,7 +78,9 @@ def running(*servers: Server, cores: Sequence[int] = SERVER_CORES) -> Iterator[S
 
 
 @contextlib.contextmanager
-def kvorum_nodes(count: int, *flags: str, mode: Sequence[str] = ("--mode", "available"), cores: Sequence[int] = SERVER_CORES) -> Iterator[Side]:
+def kvorum_nodes(
+    count: int, *flags: str, mode: Sequence[str] = ("--mode", "available"), cores: Sequence[int] = SERVER_CORES
+) -> Iterator[Side]:
     """A new cluster on the first places. `mode` has the flags that only its first node gets."""
     first = Kvorum("node-0", 0, None, ["--bootstrap", *mode, *flags])
     join = ["--join", f"127.0.0.1:{first.peer_port}", *flags]

@@ -32,6 +32,7 @@ ZADD = Row("one node: `ZADD` among a million members, pipeline 16, per CPU-secon
 GET_KEY, SET_KEY = f"GET key:{NUMBER}", f"SET key:{NUMBER} {VALUE}"
 MEMBERS, SPREAD_KEYS = scaled(1_000_000), scaled(20_000)
 INTERVAL = ("--durability", "interval")
+AVAILABLE = ("--mode", "available")
 
 
 class Etcd(Server):
@@ -109,7 +110,7 @@ def measure_large() -> Figures:
 def measure_strings() -> Figures:
     """A round of SETs is longer than the time between two rewrites of Valkey's log."""
     keys = scaled(500_000)
-    with running(node(0, "--bootstrap", *INTERVAL, "--mode", "available")) as own, running(Valkey("users-valkey", 3)) as peer:
+    with running(node(0, "--bootstrap", *INTERVAL, *AVAILABLE)) as own, running(Valkey("users-valkey", 3)) as peer:
         for side in (own, peer):
             side.fill(SET_KEY, keys)
         return {
@@ -120,7 +121,8 @@ def measure_strings() -> Figures:
 
 def measure_shards() -> Figures:
     """Both may use all cores."""
-    nodes, keys = [node(count, "--bootstrap", *INTERVAL, "--mode", "available", "--shards", str(count)) for count in (4, 1)], scaled(100_000)
+    nodes = [node(count, "--bootstrap", *INTERVAL, *AVAILABLE, "--shards", str(count)) for count in (4, 1)]
+    keys = scaled(100_000)
     with running(nodes[0], cores=()) as four, running(nodes[1], cores=()) as one:
         for side in (four, one):
             side.fill(SET_KEY, keys)
