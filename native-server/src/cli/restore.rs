@@ -174,7 +174,7 @@ fn check_cluster(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
             let first = &topology.keyspaces[0];
             let founding = match topology.settings.standalone {
                 true => "--mode redis".into(),
-                false => flags(&word(&first.mode), &word(&first.resolve), topology.is_single(first.id)),
+                false => flags(&word(first.mode), &word(first.resolve), topology.is_single(first.id)),
             };
             let found = if status.standalone { "--mode redis".into() } else { found };
             return Err(format!(

@@ -37,7 +37,7 @@ def kvorum(*arguments: str) -> str:
 @contextlib.contextmanager
 def three_nodes(flags: Sequence[str] = (), login: Sequence[str] = ()) -> Iterator[list[Kvorum]]:
     """`login` has the flags that the command line needs for them."""
-    first = Kvorum("moving-0", 0, 256, ["--bootstrap", *([] if "--mode" in flags else ["--mode", "available"]), *flags])
+    first = Kvorum("moving-0", 0, 256, ["--bootstrap", "--mode", "available", *flags])
     others = (Kvorum(f"moving-{place}", place, 256, ["--join", f"127.0.0.1:{first.peer_port}", *flags]) for place in (1, 2))
     nodes = [first, *others]
 
