@@ -6,7 +6,7 @@ COPY LICENSES /LICENSES
 COPY --chown=65532:65532 data /data
 USER 65532:65532
 
-# These replace the server's defaults, and do not count as given: a lone container needs only KVORUM_PASSWORD. Its peer port stays
+# These replace the server's defaults, and do not count as given: a lone container needs only a password. Its peer port stays
 # on loopback until it is given certificates, or a setting that is about other nodes.
 ENV PATH=/usr/bin \
     KVORUM_DEFAULT_DATA=/data \

@@ -67,6 +67,9 @@ pub fn slot_map_of(view: Option<&View>, keyspace: KeyspaceId) -> Result<&SlotMap
     let way = match Scope::of(view, keyspace) {
         Scope::Slot if !view.is_some_and(|view| view.topology.is_single(keyspace)) => return Ok(map),
         Scope::Nothing => "in a cluster created with --mode strong",
+        _ if view.is_some_and(|view| view.topology.settings.standalone) => {
+            "after `kvorum keyspace shard 0`, or in a cluster created with --mode strong"
+        }
         Scope::Slot | Scope::Keyspace => "after `kvorum keyspace shard 0`",
     };
     Err(err(format!(

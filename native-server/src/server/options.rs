@@ -482,7 +482,7 @@ impl ServerOptions {
 
     /// The first port that other machines can use without authentication: its flag, its address, and the flag that would guard it.
     pub fn unguarded_port(&self, addresses: Addresses) -> Option<(&'static str, SocketAddr, &'static str)> {
-        let by_password = ("a password in KVORUM_PASSWORD or --password-file", self.has_password());
+        let by_password = ("--password-file or the variable KVORUM_PASSWORD", self.has_password());
         let by_certificate = ("--certs", self.tls.is_on());
         let ports = [
             ("listen", Some(addresses.listen), by_password),
