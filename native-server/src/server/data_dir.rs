@@ -304,6 +304,11 @@ pub(super) fn new_shard(folder: &Path, index: u8) -> PathBuf {
     folder.join(format!("new-{index}"))
 }
 
+/// Whether no node and no restore has written to the folder, as with a mount point whose volume is missing.
+pub(super) fn is_unused(root: &Path) -> bool {
+    ["node", "shard-0", RESTORING].iter().all(|name| root.join(name).try_exists().is_ok_and(|exists| !exists))
+}
+
 /// Whether opening the folder would finish a switch to new shards.
 pub(super) fn is_switching(root: &Path) -> bool {
     root.join(RESHARD).join(RESHARD_COPIED).exists()

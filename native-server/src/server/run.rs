@@ -3,7 +3,7 @@
 //! `--bootstrap` and an empty data folder, nothing is written before the node has listened for members of an older cluster.
 
 use super::bootstrap_guard::{find_member, listen_for_members};
-use super::data_dir::{DataDir, cannot_open};
+use super::data_dir::{DataDir, cannot_open, is_unused};
 use super::failure::Failure;
 use super::files::{self, FileShares};
 use super::memory;
@@ -74,9 +74,19 @@ pub type Reread = fn() -> Result<Box<ServerOptions>, String>;
 /// Runs a node until it is told to stop.
 pub fn serve(options: &ServerOptions, reread: Reread) -> Result<(), Failure> {
     let addresses = options.check(options.addresses()?).map_err(Unusable::from)?;
-    let (access, certificates) = options.secrets()?;
     let is_bare = options.is_bare(addresses);
     let options = &ServerOptions { bootstrap: options.bootstrap || is_bare, ..options.clone() };
+    let (access, certificates) = match options.secrets() {
+        // A supervisor would restart a node that is not set up for ever, waiting for its files.
+        Err(why) if why.may_pass && !options.has_start() && is_unused(&options.data) => {
+            let homeless = homeless();
+            return Err(Failure {
+                message: format!("{}. Also, {}", why.message, homeless.message),
+                ..homeless
+            });
+        }
+        secrets => secrets?,
+    };
     if options.unlock_default_user {
         tracing::warn!(
             "--unlock-default-user: `default` may do everything on this node; start without the flag when you are done"

@@ -205,6 +205,9 @@ fn an_empty_folder_begins_no_cluster_for_a_node_that_may_be_a_member() {
             "{flags}: {said}"
         );
     }
+    // So it is with a new installation of the package, which systemd must not start again and again.
+    fs::create_dir(terminal.home.path().join("state")).unwrap();
+    terminal.fail("server --data state --password-file not-yet", 2);
     // Under the host's name it could take the place of a member that is down.
     for flag in ["--join", "--bootstrap-with"] {
         for command in ["server", "config check"] {
