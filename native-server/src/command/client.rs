@@ -131,10 +131,6 @@ impl ClientInfo {
     pub fn set_library(&self, library: String) {
         self.with(|names| names.library = library);
     }
-    /// Whether its library has said that it is this one.
-    pub fn is_of_library(&self, name: &str) -> bool {
-        self.with(|names| names.library.starts_with(name))
-    }
     /// Takes the version of its library.
     pub fn set_library_version(&self, version: String) {
         self.with(|names| names.library_version = version);

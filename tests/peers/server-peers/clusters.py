@@ -85,6 +85,19 @@ class Ring(Cluster):
         super().__init__(nodes, ports)
 
 
+class AvailableRing(Ring):
+    """Its ordinary ports name one master for all slots, so its clients take the first owner of each partition from the status."""
+
+    def __init__(self, nodes: Sequence[Kvorum]) -> None:
+        self.nodes = nodes
+        super().__init__(nodes, [node.port for node in nodes])
+
+    def masters_at(self, port: int) -> bytes:
+        partitions = json.loads(self.nodes[self.ports.index(port)].fetch("/status"))["partitions"]
+        names = [node.name for node in self.nodes]
+        return b"".join(bytes([names.index(it["owners"][0])]) * (SLOT_COUNT // len(partitions)) for it in partitions)
+
+
 @contextlib.contextmanager
 def kvorum_ring(places: range, flags: Sequence[str], mode: str, partition_count: int | None = None) -> Iterator[Ring]:
     """Only a strong cluster has a port for cluster clients. An available one is asked at its ordinary port."""
@@ -96,7 +109,7 @@ def kvorum_ring(places: range, flags: Sequence[str], mode: str, partition_count:
         for node in nodes:
             node.flags += ["--listen-cluster", f"127.0.0.1:{node.cluster_port}"]
     with running(*nodes, cores=()):
-        yield Ring(nodes, [node.cluster_port if mode == "strong" else node.port for node in nodes])
+        yield Ring(nodes, [node.cluster_port for node in nodes]) if mode == "strong" else AvailableRing(nodes)
 
 
 def even_spans(count: int) -> list[tuple[int, int]]:

@@ -268,20 +268,16 @@ fn nodes_differ_in_what_tools_show_of_their_ids() {
     assert_eq!((ids.len(), short.len()), (3, 3), "{nodes}");
     assert!(ids.iter().all(|id| id.len() == 40));
 
-    // Whoever comes behind the first owner in `CLUSTER SLOTS` is its replica here.
-    let mut replicas: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for range in client.ask(&["CLUSTER", "SLOTS"]).unwrap().items() {
-        let owners: Vec<String> =
-            range.items()[2..].iter().map(|owner| owner.items()[2].text().unwrap()).collect();
-        replicas.entry(owners[0].clone()).or_default().extend(owners[1..].iter().cloned());
-    }
-    for (master, replicas) in replicas {
-        let told = client.ask(&["CLUSTER", "REPLICAS", &master]).unwrap();
-        let lines = strings(&told);
-        assert!(lines.iter().all(|line| line.contains(&format!("slave {master} "))), "{lines:?}");
-        let told: BTreeSet<String> = lines.iter().map(|line| line[..40].to_owned()).collect();
-        assert_eq!(told, replicas);
-    }
+    // Each node counts the keys of the whole cluster, so a client that adds up all masters must find only one.
+    let slots = client.ask(&["CLUSTER", "SLOTS"]).unwrap();
+    let [range] = slots.items() else { panic!("{slots:?}") };
+    let owners: Vec<String> = range.items()[2..].iter().map(|it| it.items()[2].text().unwrap()).collect();
+    let (master, replicas) = owners.split_first().unwrap();
+    assert_eq!((nodes.matches("master").count(), replicas.len()), (1, 2), "{nodes}");
+    let lines = strings(&client.ask(&["CLUSTER", "REPLICAS", master]).unwrap());
+    assert!(lines.iter().all(|line| line.contains(&format!("slave {master} "))), "{lines:?}");
+    assert_eq!(lines.iter().map(|line| &line[..40]).collect::<Vec<_>>(), replicas);
+    assert_eq!(cluster[2].client().ask(&["CLUSTER", "SLOTS"]).unwrap(), slots);
     assert!(client.ask(&["CLUSTER", "REPLICAS", "nobody"]).unwrap().error().starts_with("ERR Unknown node"));
 }
 
