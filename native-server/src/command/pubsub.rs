@@ -64,9 +64,7 @@ pub fn plan(
         }
         _ => {
             let (census, channels) = (Census::parse(spec, args)?, &node.settings().channels);
-            let knows_all =
-                view.topology.members.len() == 1 || (node.is_one_server() && channels.remote.is_complete());
-            if !knows_all && !session.multi.is_open() {
+            if !channels.remote.is_complete() && !session.multi.is_open() {
                 return Ok(Plan::Wait(Box::new(AdminCall::CountSubscribers(census))));
             }
             encode_response(&census.answer(&census.known_counts(channels)), out);
@@ -77,7 +75,7 @@ pub fn plan(
     if !session.is_sentinel() && matches!(notifications::prepare(spec, args, node), Ok(Some(_))) {
         node.kill(&session.info);
     }
-    session.awaits_members |= !session.is_sentinel() && node.is_one_server();
+    session.awaits_members |= !session.is_sentinel() && view.topology.members.len() > 1;
     Ok(Plan::Pushed)
 }
 

@@ -39,7 +39,7 @@ pub struct SentinelPort {
 /// The keys of some keyspaces.
 pub type KeyCounts = BTreeMap<KeyspaceId, KeyCount>;
 
-/// Whether the members tell each other their subscribers and keys. Scripts and Sentinel ports are told in any mode.
+/// Whether the members tell each other their keys and clients. Subscribers, scripts and Sentinel ports are told in any mode.
 pub fn is_one_server(view: &View) -> bool {
     view.topology.settings.standalone && view.topology.members.len() > 1
 }
@@ -119,7 +119,7 @@ impl MemberStates {
             state.is_reachable = is_reachable(view, id);
             self.forget_if_gone(id, state);
         }
-        let counted = members.iter().filter(|(_, state)| state.is_reachable && is_one_server(view));
+        let counted = members.iter().filter(|(_, state)| state.is_reachable);
         self.channels.remote.count_only(counted.map(|(id, _)| *id).collect());
     }
 

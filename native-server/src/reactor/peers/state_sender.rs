@@ -94,7 +94,7 @@ impl StateSender {
         let channels = &cx.shared.settings.channels;
         let mut updates = self.check(cx, view);
         let mut whole = Vec::new();
-        if is_one_server(view) {
+        if view.topology.members.len() > 1 {
             let Changes { changed, all, name_count } = channels.take_changes(!beginning.is_empty());
             updates.extend(in_frames(changed, false, name_count));
             whole = in_frames(all, true, name_count);
@@ -169,8 +169,8 @@ impl StateSender {
         );
         if is_one_server(view) {
             updates.push(StateUpdate::Keyspaces(self.told_keyspaces(now)));
-            updates.extend(subscribers);
         }
+        updates.extend(subscribers);
         updates
     }
 }
