@@ -14,6 +14,7 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   environment:
+    KVORUM_ALLOW_SPLIT: ${KVORUM_ALLOW_SPLIT:-}
     KVORUM_CERTS: /secrets
     KVORUM_LISTEN_CLUSTER: ${LISTEN_CLUSTER:-}
     KVORUM_LISTEN_SENTINEL: "*:26379"

@@ -282,6 +282,11 @@ export interface ClusterOptions extends LoadOptions {
    * false). That is database 0 with `mode: "strong"`, and otherwise database 1.
    */
   single?: boolean;
+  /**
+   * The databases in which a `MULTI`, `MSET`, `DEL` or `RENAME` that cannot be one atomic step is done in parts instead of being
+   * refused, as with the server's `--allow-split` (default none).
+   */
+  allowSplit?: "all" | readonly number[];
   /** How owners are chosen (default "balanced"). "ring" is consistent hashing: the first `n` nodes clockwise. */
   placement?: "balanced" | "ring";
   /** With `placement: "ring"`: the virtual nodes of each node, 1 to 1,024 (default 128). */
@@ -448,6 +453,8 @@ export interface ResolvedOptions {
   resolve: Resolve;
   mode?: Mode;
   single?: true;
+  /** Absent if no database has it. */
+  allowSplit?: "all" | number[];
   /** Both are absent with the balanced placement. */
   placement?: "ring";
   tokens?: number;

@@ -12,6 +12,7 @@ use crate::answer;
 use bytes::Bytes;
 use js_sys::Float64Array;
 use kvorum_core::base::{KeyspaceId, Micros, VecSet};
+use kvorum_core::command::AllowSplit;
 use kvorum_core::ring::{Mode, Placement};
 use kvorum_core::sim::{
     Action, GuestAsk, GuestNumber, LAST_ANSWERS, Line, NodeIndex, Options, Profile, Rest, Script, Verdict,
@@ -74,11 +75,14 @@ pub struct Calm {
     pub single: bool,
     /// The tokens of each node on the ring; 0 for the balanced placement.
     pub tokens: u16,
+    /// A bit for each database in which commands may run in parts.
+    #[wasm_bindgen(js_name = allowSplit)]
+    pub allow_split: u16,
 }
 
 #[wasm_bindgen]
 impl Calm {
-    /// All but `single` and `tokens`, in the order of the fields.
+    /// All but `single`, `tokens` and `allow_split`, in the order of the fields.
     #[wasm_bindgen(constructor)]
     pub fn new(
         nodes: u8,
@@ -89,7 +93,18 @@ impl Calm {
         partitions: u16,
         memtable_bytes: u32,
     ) -> Calm {
-        Calm { nodes, n, r, w, concurrent, partitions, memtable_bytes, single: false, tokens: 0 }
+        Calm {
+            nodes,
+            n,
+            r,
+            w,
+            concurrent,
+            partitions,
+            memtable_bytes,
+            single: false,
+            tokens: 0,
+            allow_split: 0,
+        }
     }
 }
 
@@ -113,6 +128,8 @@ struct Resolved {
     placement: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tokens: Option<u16>,
+    /// As [`Calm::allow_split`]. The package makes a list of it.
+    allow_split: u16,
 }
 
 #[wasm_bindgen]
@@ -156,6 +173,9 @@ impl Cluster {
         }
         if calm.tokens > 0 && script.placement() == Placement::Balanced {
             script.lines.insert(0, Line { at: Micros(0), action: Action::Ring(calm.tokens) });
+        }
+        if calm.allow_split != 0 {
+            script.set_allow_split(AllowSplit { bits: calm.allow_split });
         }
         Ok(Cluster::new(options, script, false))
     }
@@ -268,6 +288,7 @@ impl Cluster {
             single: is_single(self.world.script()),
             placement: ring.map(Placement::name),
             tokens: ring.map(Placement::token_count),
+            allow_split: self.world.script().allow_split().bits,
         })
     }
     /// What the checkers say.

@@ -2,7 +2,7 @@
 //! command runs: the undeclared keys of scripts, and the patterns of `SORT`.
 
 use crate::ring::SameSlot;
-use crate::value::{Call, Cause, Difference};
+use crate::value::{Call, Cause, Difference, Effect};
 use bytes::Bytes;
 
 /// The difference of a command whose keys are of several slots, if they are.
@@ -17,15 +17,18 @@ pub fn of_keys<'k>(
     Some(Difference { cause, command, example: [first, other].map(|key| Some(Bytes::copy_from_slice(key))) })
 }
 
-/// The same for a call.
+/// The same for a call. Without `may_split` a read of several slots stays atomic, and has none.
 #[inline]
-pub fn of_call(call: &Call) -> Option<Difference> {
+pub fn of_call(call: &Call, may_split: bool) -> Option<Difference> {
     let (mut keys, mut slot) = (call.keys(), SameSlot::default());
     let first = keys.next()?;
     let other = keys.find(|key| !slot.holds(first, key))?;
-    let splits = call.definition.split.is_some()
-        || call.waiting().is_some_and(|it| call.pops_key_by_key(it.key_count));
-    let cause = if splits { Cause::Split } else { Cause::CrossSlot };
+    let cause = match call.definition.split {
+        Some(_) if call.effect == Effect::Reads && !may_split => return None,
+        Some(_) => Cause::of_split(may_split),
+        None if call.waiting().is_some_and(|it| call.pops_key_by_key(it.key_count)) => Cause::Split,
+        None => Cause::CrossSlot,
+    };
     Some(Difference {
         cause,
         command: call.definition.name,

@@ -7,6 +7,7 @@
 //!
 //! `command` knows no sockets, no users and no Lua, and it is told what time it is. Each module imports only those above it in this file.
 
+mod allow_split;
 mod args;
 pub mod matching;
 mod reply;
@@ -39,6 +40,7 @@ mod session;
 
 mod connection;
 
+pub use allow_split::AllowSplit;
 pub use answer::{
     Answer, Moment, NOT_BEGUN, encode as encode_response, in_protocol, is_repeatable, refusal_message,
     refuse, reply_bytes, tells_size, unanswered,

@@ -74,7 +74,7 @@ pub struct Calls {
     pub count: usize,
     /// Whether all are basic commands, which can run key by key.
     pub are_basic: bool,
-    /// The first of them that a sharded keyspace would refuse.
+    /// The first of them that a sharded keyspace would refuse, also with `--allow-split`.
     pub refused: Option<Difference>,
     /// Of [`Call::encode`].
     pub bytes: Vec<u8>,
@@ -88,7 +88,7 @@ impl Calls {
         }
         (self.count, self.are_basic) = (self.count + 1, self.are_basic && call.definition.is_basic);
         if self.keys.len() > 1 && self.refused.is_none() {
-            self.refused = difference::of_call(call).filter(|it| it.cause.is_refusal());
+            self.refused = difference::of_call(call, true).filter(|it| it.cause.is_refusal());
         }
         call.encode(&mut Writer(&mut self.bytes));
     }

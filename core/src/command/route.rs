@@ -2,13 +2,15 @@
 //!
 //! In a strong keyspace a command for one key is a request of the pipeline. One for several keys, or one that takes many elements, is a step
 //! of its own, for which room is made first. In an available keyspace a command is what its row says: a read, or one of three writes.
+//!
+//! A strong command is atomic or refused. Only a pop goes through the keys of several slots one by one, unless [`Caller::may_split`].
 
 use super::answer::{Answer, SiblingsOf};
 use super::args::Args;
 use super::difference;
 use super::error::{CommandError, err, wrong_arity};
-use super::scope::{Caller, Scope, needs_strong};
-use super::task::{Blocking, Fallback, KeyByKey, OneStep, Rename, Task, TaskKind};
+use super::scope::{Caller, Scope, needs_split, needs_strong};
+use super::task::{Blocking, Fallback, KeyByKey, OneStep, Rename, Snapshot, Task, TaskKind};
 use crate::data::Op;
 use crate::value::{Available, Call, Command, Definition, Effect, Expiry, Response, Split, Transaction};
 use alloc::{borrow::ToOwned, boxed::Box, string::String, sync::Arc};
@@ -90,7 +92,8 @@ pub fn route(call: Arc<Call>, may_wait: bool, caller: Caller) -> Result<Route, C
             }
             let is_one_step = checked.is_ok();
             let waiting = waiting.map(|it| if may_wait { it } else { it.at_once() });
-            let difference = (scope == Scope::Keyspace).then(|| difference::of_call(&call)).flatten();
+            let difference =
+                (scope == Scope::Keyspace).then(|| difference::of_call(&call, caller.may_split)).flatten();
             let task = match waiting {
                 Some(waiting) if waiting.timeout_ms != Some(0) || !is_one_step => {
                     if !call.pops_key_by_key(waiting.key_count) {
@@ -100,8 +103,9 @@ pub fn route(call: Arc<Call>, may_wait: bool, caller: Caller) -> Result<Route, C
                     Task::boxed(TaskKind::Blocking(Box::new(blocking)))
                 }
                 _ if caller.is_cluster_client => checked.map(|()| step_of(call))?,
-                _ if is_one_step => step_or_parts(call),
-                _ => in_parts(&call, true).map_or_else(|| checked.map(|()| step_of(call)), Ok)?,
+                _ if is_one_step => step_or_parts(call, caller),
+                _ if call.definition.split.is_none() => checked.map(|()| step_of(call))?,
+                _ => over_slots(&call, caller).ok_or_else(|| needs_split(caller))?,
             };
             Ok(Route::Run(task.with_difference(scope, || difference)))
         }
@@ -109,13 +113,13 @@ pub fn route(call: Arc<Call>, may_wait: bool, caller: Caller) -> Result<Route, C
 }
 
 /// [`route`] for a basic command of a strong keyspace, whose arguments are right and whose keys can change in one step.
-pub fn route_basic(call: Arc<Call>) -> Route {
+pub fn route_basic(call: Arc<Call>, caller: Caller) -> Route {
     match call.key().cloned() {
         Some(key) if call.definition.name == "get" => {
             Route::Ask { op: Op::Get { key, r: None }, answer: Answer::Value }
         }
         _ if call.keys().len() == 1 => of_one_key(call),
-        _ => Route::Run(step_or_parts(call)),
+        _ => Route::Run(step_or_parts(call, caller)),
     }
 }
 
@@ -129,17 +133,26 @@ fn of_one_key(call: Arc<Call>) -> Route {
     Route::Ask { op: Op::Run(transaction), answer: Answer::Response }
 }
 
-/// One step, and key by key if that is too large or too long and the command allows it.
-fn step_or_parts(call: Arc<Call>) -> Box<Task> {
+/// One step. Its keyspace may be sharded before it runs, and with `--allow-split` it also goes key by key if it is too large or too long.
+fn step_or_parts(call: Arc<Call>, caller: Caller) -> Box<Task> {
     let step = step_of(call.clone());
-    if call.definition.split.is_some() {
-        step.or_else(Fallback::new(move || in_parts(&call, true)))
-    } else {
-        step
+    if call.definition.split.is_none() {
+        return step;
+    }
+    let parts = move || over_slots(&call, caller);
+    step.or_else(if caller.may_split { Fallback::new(parts) } else { Fallback::if_sharded(parts) })
+}
+
+/// What runs a strong call whose keys are of several slots, unless that is refused.
+fn over_slots(call: &Arc<Call>, caller: Caller) -> Option<Box<Task>> {
+    match caller.may_split {
+        true => in_parts(call, true),
+        false => (call.effect == Effect::Reads)
+            .then(|| Task::boxed(TaskKind::Snapshot(Box::new(Snapshot::new(call.clone()))))),
     }
 }
 
-/// What runs a call whose keys cannot change in one step, if anything does.
+/// What runs a call in parts, if anything does.
 fn in_parts(call: &Arc<Call>, is_strong: bool) -> Option<Box<Task>> {
     Some(Task::boxed(match call.definition.split? {
         Split::Move => {
@@ -178,15 +191,6 @@ fn available(call: Arc<Call>, key: Bytes, caller: Caller) -> Result<Route, Comma
             (Op::Delete { key, context: options.context, w: options.votes }, answer)
         }
         Available::Expire(expiry, when) => (Op::Expire { key, expiry, when }, Answer::Existed),
-        Available::ReadThenExpire(expiry) => {
-            return Ok(Route::Run(Task::boxed(TaskKind::GetThenExpire {
-                key,
-                expiry,
-                value: None,
-                is_stored: false,
-                step: 0,
-            })));
-        }
     };
     Ok(Route::Ask { op, answer })
 }

@@ -5,6 +5,7 @@ use super::mode_advice::{CROSS_SLOT, NEEDS_STRONG};
 use super::reply::Protocol;
 use crate::base::KeyspaceId;
 use crate::ring::{Keyspace, Mode, View, is_of_slot};
+use alloc::format;
 
 /// What routing needs to know of the connection that has sent a command.
 #[derive(Debug, Clone, Copy)]
@@ -19,13 +20,32 @@ pub struct Caller {
     pub protocol: Protocol,
     /// Unix milliseconds by its node's clock.
     pub now_ms: u64,
-    /// It has come through the port for clients of Redis Cluster, where nothing that names keys is done in parts.
+    /// It has come through the port for clients of Redis Cluster.
     pub is_cluster_client: bool,
+    /// `--allow-split` holds for it: what cannot be one step is done in parts, and not refused.
+    pub may_split: bool,
+}
+
+impl Caller {
+    /// Whether its transactions run command by command if they name keys of several slots.
+    pub fn may_run_in_parts(self) -> bool {
+        self.scope == Scope::Nothing || (self.scope == Scope::Slot && self.may_split)
+    }
 }
 
 /// The error for a command that only a strong keyspace has.
 pub fn needs_strong() -> CommandError {
     NEEDS_STRONG
+}
+
+/// The error for a command over several slots that `--allow-split` would let run.
+pub fn needs_split(Caller { keyspace, .. }: Caller) -> CommandError {
+    let message = format!(
+        "Keys in request don't hash to the same slot: give them one {{tag}}, or use a single database. If the program can do without \
+         atomicity, start all nodes with --allow-split {}, which does such commands in parts",
+        keyspace.0
+    );
+    CommandError { code: CROSS_SLOT.code, message: message.into() }
 }
 
 /// See the module.

@@ -1,6 +1,7 @@
 //! What a client's earlier commands have set for its later ones, and the commands that need nothing else of
 //! a node. A driver finds a command's [`Verb`], checks it, and adds commands of its own.
 
+use super::allow_split::AllowSplit;
 use super::answer::Answer;
 use super::args::Args;
 use super::cluster_client::{CROSS_SLOT, ClusterClient, Role, slot_map_of};
@@ -53,10 +54,11 @@ pub struct Session {
 impl Session {
     /// Describes the client to the code that routes its commands.
     #[inline]
-    pub fn caller(&self, client: u64, view: Option<&View>, now_ms: u64) -> Caller {
+    pub fn caller(&self, client: u64, view: Option<&View>, now_ms: u64, allow_split: AllowSplit) -> Caller {
         let (keyspace, protocol) = (self.keyspace, self.protocol);
-        let is_cluster_client = self.cluster.is_some();
-        Caller { client, keyspace, scope: Scope::of(view, keyspace), protocol, now_ms, is_cluster_client }
+        let (scope, is_cluster_client) = (Scope::of(view, keyspace), self.cluster.is_some());
+        let may_split = allow_split.contains(keyspace) && !is_cluster_client;
+        Caller { client, keyspace, scope, protocol, now_ms, is_cluster_client, may_split }
     }
 
     /// The port through which it has come, if it is a client of Redis Cluster.

@@ -8,6 +8,7 @@ mod key_by_key;
 mod order;
 mod rename;
 mod slot_keys;
+mod snapshot;
 mod step;
 mod walk;
 
@@ -17,6 +18,7 @@ pub use flush::Flush;
 pub use key_by_key::KeyByKey;
 pub use rename::Rename;
 pub use slot_keys::SlotKeys;
+pub use snapshot::Snapshot;
 pub use step::{LocalJob, LocalScript, Next, OneStep, Part, Shape};
 pub use walk::{RandomWalk, ScanWalk, Walk};
 
@@ -26,10 +28,9 @@ use super::scope::Scope;
 use crate::base::{KeyspaceId, PartitionId};
 use crate::command::publication::Publication;
 use crate::command::reply::Replies;
-use crate::data::{ExpireWhen, Expiry, Op, Refusal, Reply};
+use crate::data::{Op, Refusal, Reply};
 use crate::ring::{View, targets_of};
 use crate::value::{Command, Difference, Kind, Transaction};
-use crate::version::Sibling;
 use alloc::{boxed::Box, format, string::ToString, vec, vec::Vec};
 use bytes::Bytes;
 
@@ -97,26 +98,15 @@ impl core::fmt::Debug for Fallback {
 /// What is done.
 #[derive(Debug)]
 pub enum TaskKind {
-    /// `MGET`, `MSET`, `DEL` and `EXISTS` of keys that cannot change in one step.
+    /// `MGET`, `MSET`, `DEL` and `EXISTS` in an available keyspace, or with `--allow-split`.
     KeyByKey(KeyByKey),
-    /// `GETEX` with an option, in an available keyspace.
-    GetThenExpire {
-        /// Read first and given its new end then: two requests, not one step.
-        key: Bytes,
-        /// Its new end.
-        expiry: Expiry,
-        /// What was read.
-        value: Option<Bytes>,
-        /// The key has a value to change, or a hidden one to end.
-        is_stored: bool,
-        /// 0 nothing asked, 1 read, 2 expiry asked.
-        step: u8,
-    },
+    /// `MGET` and `EXISTS` over several slots, at one moment.
+    Snapshot(Box<Snapshot>),
     /// `BLPOP` and its kin.
     Blocking(Box<Blocking>),
     /// `PUBLISH`. It asks nothing, and whoever would start it sends its message instead.
     Publish(Publication),
-    /// `RENAME` across slots.
+    /// `RENAME` across slots, with `--allow-split`.
     Rename(Box<Rename>),
     /// `SCAN`.
     Scan {
@@ -157,16 +147,6 @@ pub enum TaskKind {
     Step(Box<OneStep>),
     /// `FLUSHALL`, and a `FLUSHDB` that is not one step.
     Flush(Flush),
-}
-
-fn value_of(reply: &Reply, moment: Moment) -> Option<Bytes> {
-    let Reply::Read(read) = reply else { return None };
-    let winner = read.winner(moment.now_ms)?;
-    Sibling::value(winner).cloned()
-}
-
-fn get(key: Bytes) -> Op {
-    Op::Get { key, r: None }
 }
 
 impl Task {
@@ -249,7 +229,7 @@ impl Task {
             TaskKind::Blocking(blocking) => blocking.answer_bytes(),
             TaskKind::Rename(rename) => rename.value_bytes(),
             TaskKind::KeyByKey(parts) => parts.answer_bytes(),
-            TaskKind::GetThenExpire { value, .. } => value.as_ref().map_or(0, Bytes::len),
+            TaskKind::Snapshot(snapshot) => snapshot.answer_bytes(),
             _ => self.listed_bytes,
         }
     }
@@ -257,13 +237,17 @@ impl Task {
     pub(super) fn keys(&self) -> Option<Vec<&[u8]>> {
         let keys: Vec<&Bytes> = match &self.kind {
             TaskKind::KeyByKey(parts) => parts.call().keys().collect(),
-            TaskKind::GetThenExpire { key, .. } => vec![key],
+            TaskKind::Snapshot(snapshot) => snapshot.call().keys().collect(),
             TaskKind::Rename(rename) => rename.keys(),
             TaskKind::Step(step) => step.keys(),
             TaskKind::Blocking(blocking) => blocking.call().keys().collect(),
             _ => return None,
         };
         Some(keys.into_iter().map(|key| &key[..]).collect())
+    }
+    /// Whether it is a command that writes key by key.
+    pub(super) fn writes_key_by_key(&self) -> bool {
+        matches!(&self.kind, TaskKind::KeyByKey(parts) if !parts.call().definition.only_reads())
     }
     /// Its command, if it is a step of one.
     pub(super) fn only_command(&self) -> Option<&Command> {
@@ -338,6 +322,7 @@ impl Task {
         match &self.kind {
             TaskKind::Batch(batch) => batch.tasks_run().for_each(|task| task.count_lookups(count)),
             TaskKind::Step(step) => step.count_lookups(count),
+            TaskKind::Snapshot(snapshot) => (0..snapshot.miss_count()).for_each(|_| count(false)),
             _ => {}
         }
     }
@@ -346,7 +331,8 @@ impl Task {
         match &self.kind {
             _ if self.refusal.is_some() => false,
             TaskKind::KeyByKey(parts) => parts.keeps_values(),
-            TaskKind::GetThenExpire { .. } | TaskKind::Rename(_) => true,
+            TaskKind::Snapshot(snapshot) => snapshot.keeps_values(),
+            TaskKind::Rename(_) => true,
             _ => false,
         }
     }
@@ -422,18 +408,9 @@ impl Task {
         }
         let next = match &mut self.kind {
             TaskKind::KeyByKey(parts) => parts.pull().map_err(|refusal| self.refusal = Some(refusal)).ok()?,
-            TaskKind::GetThenExpire { key, expiry, is_stored, step, .. } => match (*step, *is_stored) {
-                (0, _) => {
-                    *step = 1;
-                    Some((0, get(key.clone())))
-                }
-                (1, true) if self.outstanding == 0 => {
-                    *step = 2;
-                    let when = ExpireWhen::Always;
-                    Some((1, Op::Expire { key: key.clone(), expiry: *expiry, when }))
-                }
-                _ => None,
-            },
+            TaskKind::Snapshot(snapshot) => {
+                snapshot.pull().map_err(|refusal| self.refusal = Some(refusal)).ok()?
+            }
             TaskKind::Scan { walk, .. } => walk.pull().filter(|_| self.outstanding == 0).map(|op| (0, op)),
             TaskKind::Keys { walk, .. } => walk.pull(),
             TaskKind::Random(walk) => walk.pull(),
@@ -497,11 +474,9 @@ impl Task {
                 }
             }
             TaskKind::Publish(_) => {}
-            TaskKind::GetThenExpire { value, expiry, is_stored, .. } => {
-                if let (0, Reply::Read(read)) = (number, &reply) {
-                    *value = value_of(&reply, moment);
-                    *is_stored =
-                        read.winner(expiry.at_ms(None).unwrap_or(u64::MAX).min(moment.now_ms)).is_some();
+            TaskKind::Snapshot(snapshot) => {
+                if let Err(refusal) = snapshot.on_reply(number, &reply, moment) {
+                    self.refuse(refusal);
                 }
             }
             TaskKind::Scan { walk, pattern, kind, found } => {
@@ -615,10 +590,7 @@ impl Task {
             TaskKind::Step(step) => step.encode(out),
             TaskKind::Blocking(blocking) => blocking.encode(view, out),
             TaskKind::Publish(_) => out.error("ERR", "internal error: the message was not sent"),
-            TaskKind::GetThenExpire { value, .. } => match value {
-                Some(value) => out.value(value),
-                None => out.null(),
-            },
+            TaskKind::Snapshot(snapshot) => snapshot.encode(out),
             TaskKind::Scan { walk, found, .. } => {
                 out.array(2);
                 out.bulk(walk.cursor().to_string().as_bytes());

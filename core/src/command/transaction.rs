@@ -4,22 +4,23 @@
 //! `EXEC`.
 //!
 //! If all keys are of one slot of a strong keyspace, all commands are one step, and `WATCH` makes that depend on nothing having changed.
-//! Otherwise each command is a step by itself. They go out together, and those of one slot keep their order. That is also the way of
-//! unwatched basic commands that turn out to be too large or too long for a step. Scripts and collections are refused then.
-//! A client of Redis Cluster gets one step or a refusal.
+//! Any other transaction of a strong keyspace is refused. An available keyspace takes one that only writes, or only reads, one key.
+//!
+//! With `--allow-split` each command is a step by itself instead. They go out together, and those of one slot keep their order. That is then
+//! also the way of unwatched basic commands that turn out to be too large or too long for a step.
 
 use super::answer::WatchedVersion;
 use super::args::Args;
 use super::cluster_client::CROSS_SLOT;
 use super::difference;
-use super::error::{CommandError, err, integer};
+use super::error::{CommandError, err, integer, not_done};
 use super::keyspace::listing_call;
 use super::queue::{COMMAND_BYTES, Calls, QUEUE_BYTES_MAX, Queue, Queued, Watched};
 use super::reply::Replies;
 use super::route::{Route, check_arguments, route, route_basic, with_room};
-use super::scope::{Caller, Scope};
+use super::scope::{Caller, Scope, needs_split, needs_strong};
 use super::task::{Batch, Fallback, OneStep, Part, Shape, Step, Task, TaskKind};
-use crate::base::{KeyspaceId, Slot};
+use crate::base::{BTreeMap, KeyspaceId, Slot};
 use crate::data::Op;
 use crate::ring::{SameSlot, slot_of};
 use crate::value::{Call, Cause, Command, Difference, Packed};
@@ -40,9 +41,11 @@ pub type RouteOther<'a> = dyn FnMut(Args<'_>, &mut Replies<'_>) -> Result<Option
 impl Queued {
     /// Judges a call behind a `MULTI`. Also returns the `W` that it asks for, if it has one of its own.
     pub fn of_call(call: Arc<Call>, caller: Caller) -> Result<(Queued, Option<u8>), CommandError> {
+        // A transaction that may run in parts cannot be taken back, so its arguments are checked before any part runs.
+        let is_checked = call.definition.is_basic && caller.may_run_in_parts();
         match route(call.clone(), false, caller) {
             // As in Redis, that is its answer, and the other commands are done.
-            Err(error) if error.code == "ERR" && !call.definition.is_basic => {
+            Err(error) if error.code == "ERR" && !is_checked => {
                 let mut encoded = Vec::new();
                 Replies::new(&mut encoded, caller.protocol).error(error.code, &error.message);
                 Ok((Queued::Encoded(encoded), None))
@@ -51,9 +54,7 @@ impl Queued {
             Ok(Route::Ask { op: Op::Put { w, .. } | Op::Delete { w, .. }, .. }) => {
                 Ok((Queued::Call(call), w))
             }
-            Ok(_) if call.definition.is_basic => {
-                check_arguments(&call, caller).map(|()| (Queued::Call(call), None))
-            }
+            Ok(_) if is_checked => check_arguments(&call, caller).map(|()| (Queued::Call(call), None)),
             Ok(_) => Ok((Queued::Call(call), None)),
         }
     }
@@ -336,12 +337,13 @@ impl Exec {
             }
             commands.push(due);
         }
-        let difference = (scope == Scope::Keyspace).then(|| difference_of(&commands, &watched)).flatten();
+        let difference =
+            (scope == Scope::Keyspace).then(|| difference_of(&commands, &watched, caller)).flatten();
         Ok(task_of(commands, watched, caller)?.with_difference(scope, || difference))
     }
 }
 
-/// Makes the task of an `EXEC`: one step if that can be, and otherwise a step for each command.
+/// Makes the task of an `EXEC`: one step if that can be, and otherwise a step for each command, where that is allowed.
 fn task_of(commands: Vec<Due>, watched: Vec<Watched>, caller: Caller) -> Result<Box<Task>, CommandError> {
     let scope = caller.scope;
     let Some((calls, parts)) = as_one_step(&commands, &watched, scope) else {
@@ -355,31 +357,27 @@ fn task_of(commands: Vec<Due>, watched: Vec<Watched>, caller: Caller) -> Result<
                      FLUSHDB and RANDOMKEY during an upgrade: send them by themselves",
             ));
         }
-        if caller.is_cluster_client && needs_parts(&commands) {
-            return Err(abort(
-                "a transaction is atomic within one slot, so it takes no FLUSHDB, and KEYS, SCAN, DBSIZE or RANDOMKEY \
-                     only alone: send them by themselves",
-            ));
+        if !caller.may_split {
+            check_whole(&commands, caller)?;
         }
         return batch_of(commands, caller, &|call| route_by_itself(call, caller));
     };
-    // Released versions did transactions on several strings key by key, at any size.
     let first = calls.iter().find_map(Command::key);
     let has_other_key =
         |command: &Command| command.call().is_none() || command.keys().any(|key| Some(key) != first);
-    let may_split = !caller.is_cluster_client
+    let may_split = caller.may_split
         && watched.is_empty()
         && commands.iter().all(Due::is_basic)
         && calls.iter().any(has_other_key);
     let step = Task::of_step(OneStep::new(never_ending_early(calls), watched, Shape::Exec(parts)));
-    let in_parts = move || batch_of(commands, caller, &|call| Ok(route_basic(call))).ok();
+    let in_parts = move || batch_of(commands, caller, &|call| Ok(route_basic(call, caller))).ok();
     Ok(if may_split { step.or_else(Fallback::new(in_parts)) } else { step })
 }
 
 /// What sharding would change of a transaction. A command that would be refused by itself comes first.
-fn difference_of(commands: &[Due], watched: &[Watched]) -> Option<Difference> {
+fn difference_of(commands: &[Due], watched: &[Watched], caller: Caller) -> Option<Difference> {
     let own = |due: &Due| match due {
-        Due::Call(call) if call.keys().len() > 1 => difference::of_call(call),
+        Due::Call(call) if call.keys().len() > 1 => difference::of_call(call, true),
         Due::Calls(calls, _) => calls.refused.clone(),
         Due::Planned(Step::Run(task)) => task.difference.as_deref().cloned(),
         _ => None,
@@ -389,8 +387,11 @@ fn difference_of(commands: &[Due], watched: &[Watched]) -> Option<Difference> {
         return Some(refused);
     }
     // A transaction that is guarded by a watch is one step, or is refused.
-    let (cause, command) =
-        if watched.is_empty() { (Cause::Split, "multi") } else { (Cause::CrossSlot, "watch") };
+    let (cause, command) = if watched.is_empty() {
+        (Cause::of_split(caller.may_split), "multi")
+    } else {
+        (Cause::CrossSlot, "watch")
+    };
     if asking.clone().any(Due::is_about_all_keys) {
         return match asking.clone().count() + watched.len() {
             1 => asking.find_map(own),
@@ -404,11 +405,70 @@ fn difference_of(commands: &[Due], watched: &[Watched]) -> Option<Difference> {
     Some(Difference { cause, command, example: [first.cloned(), Some(other.clone())] })
 }
 
-/// Whether commands that are no step could be seen half done: several of them use keys, or one is a flush.
-fn needs_parts(commands: &[Due]) -> bool {
+/// Refuses commands that are no step, if they could be seen half done. [`check_available`] judges the keys of an available keyspace.
+fn check_whole(commands: &[Due], caller: Caller) -> Result<(), CommandError> {
+    let is_strong = caller.scope != Scope::Nothing;
+    if is_strong && caller.scope.check(commands.iter().filter_map(Due::keys).flatten()).is_err() {
+        return Err(needs_split(caller));
+    }
+    let on_keys = || commands.iter().filter(|due| due.keys().is_none_or(|keys| !keys.is_empty()));
     let is_flush = |due: &Due| matches!(due, Due::Planned(Step::Run(task)) if task.is_flush());
-    commands.iter().filter(|due| due.keys().is_none_or(|keys| !keys.is_empty())).count() > 1
-        || commands.iter().any(is_flush)
+    let has_parts = on_keys().count() > 1 && (is_strong || on_keys().any(|due| due.keys().is_none()));
+    if !has_parts && (caller.scope == Scope::Keyspace || !commands.iter().any(is_flush)) {
+        return Ok(());
+    }
+    let why = match caller.scope {
+        Scope::Keyspace => "KV.EXPLAIN cannot be part of a step: send it by itself",
+        _ => {
+            "it would not be atomic, so it takes no FLUSHDB here, and KEYS, SCAN, DBSIZE, RANDOMKEY or KV.EXPLAIN only alone: send \
+             them by themselves"
+        }
+    };
+    Err(abort(
+        &[why, if caller.is_cluster_client { "" } else { ", or start all nodes with --allow-split" }]
+            .concat(),
+    ))
+}
+
+/// What a transaction has done to an available key so far.
+#[derive(Default)]
+struct KeyUse {
+    is_read: bool,
+    is_written: bool,
+    is_replaced: bool,
+    /// It was read before it was replaced, so the answer shows what other clients have stored.
+    shows_old_value: bool,
+}
+
+/// Refuses the commands of an available keyspace if they read a key that they also write, because another client's write could come
+/// between. Several keys need `--allow-split`. They are a pipeline then, which may read back what it has stored.
+fn check_available(steps: &[Step], caller: Caller) -> Result<(), CommandError> {
+    let mut uses = BTreeMap::<&[u8], KeyUse>::new();
+    for step in steps {
+        let replaces = match step {
+            Step::Run(task) => task.writes_key_by_key(),
+            _ => matches!(step, Step::Ask(Op::Put { .. } | Op::Delete { .. }, _)),
+        };
+        let writes = replaces || matches!(step, Step::Ask(Op::Expire { .. }, _));
+        for key in step.keys().into_iter().flatten() {
+            let it = uses.entry(key).or_default();
+            it.shows_old_value |= !writes && !it.is_replaced;
+            (it.is_read, it.is_written) = (it.is_read || !writes, it.is_written || writes);
+            it.is_replaced |= replaces;
+        }
+    }
+    if uses.values().any(|it| it.is_written && (it.shows_old_value || (it.is_read && uses.len() == 1))) {
+        return Err(needs_strong());
+    }
+    if uses.len() <= 1 || caller.may_split {
+        return Ok(());
+    }
+    let why = format!(
+        "a transaction on several keys is not atomic in an available database; send its commands without MULTI, use a strong \
+         database, or start all nodes with --allow-split {}, which runs each command by itself",
+        caller.keyspace.0
+    );
+    Err(not_done(needs_strong().code, why))
 }
 
 /// Makes calls of `KEYS`, `SCAN` and `DBSIZE` in a single keyspace. One that is alone stays the plain command, which needs no budget.
@@ -447,7 +507,7 @@ fn route_by_itself(call: Arc<Call>, caller: Caller) -> Result<Route, CommandErro
 /// Runs each command by itself.
 fn batch_of(
     commands: Vec<Due>,
-    Caller { keyspace, protocol, scope, .. }: Caller,
+    caller @ Caller { keyspace, protocol, scope, .. }: Caller,
     route: &dyn Fn(Arc<Call>) -> Result<Route, CommandError>,
 ) -> Result<Box<Task>, CommandError> {
     let mut steps = Vec::new();
@@ -461,6 +521,9 @@ fn batch_of(
             }
             Due::Planned(step) => steps.push(step),
         }
+    }
+    if scope == Scope::Nothing {
+        check_available(&steps, caller)?;
     }
     Ok(Task::boxed(TaskKind::Batch(Box::new(Batch::new(steps, protocol, scope == Scope::Keyspace)))))
 }

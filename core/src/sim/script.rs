@@ -65,6 +65,8 @@
 //! at 0s cluster-port NODE                it has a port for clients of Redis Cluster, and those of `pipelines` are such
 //! at 0s backups                          backups are made while clients ask, and one when the cluster has settled
 //! at 0s functions                        further clients change function libraries and call their functions
+//! at 0s transfers                        further connections move money among accounts of several slots
+//! at TIME allow-split DATABASES          from now on all nodes have that setting: `all`, `none`, or numbers with commas
 //! at 0s single                           the cluster is founded with its first strong keyspace single
 //! at 0s ring TOKENS                      it is founded with the placement `ring`
 //! at 0s cache BYTES                      further clients create a cache of that size, overfill it, and let fields expire
@@ -84,9 +86,10 @@ pub use action::{Action, ConnectionNumber, DiskMood, GuestAsk, GuestNumber, Habi
 pub use text::{ScriptError, ScriptProblem};
 
 use crate::base::{Micros, Order};
+use crate::command::AllowSplit;
 use alloc::vec::Vec;
 
-/// Whether this build simulates backups, sharding and functions. The npm package offers none of them, and its module has a limit on its size.
+/// Whether this build simulates backups, sharding, functions and transfers. The npm package offers none of them, and its module has a limit on its size.
 pub(crate) const HAS_SERVER_PROFILES: bool = !cfg!(target_family = "wasm");
 /// Most lines of a script: far beyond any run, so that a wrong file is refused before it fills memory.
 pub const SCRIPT_LINES_MAX: usize = 10_000;
@@ -121,6 +124,23 @@ impl Script {
             _ => None,
         });
         crate::ring::Placement::with_tokens(token_count.unwrap_or(0))
+    }
+
+    /// Gives all nodes that `--allow-split` for the whole run.
+    pub fn set_allow_split(&mut self, databases: AllowSplit) {
+        self.lines.retain(|line| !matches!(line.action, Action::AllowSplit(_)));
+        if databases != AllowSplit::NONE {
+            self.lines.insert(0, Line { at: Micros(0), action: Action::AllowSplit(databases) });
+        }
+    }
+
+    /// The `--allow-split` with which the nodes begin.
+    pub fn allow_split(&self) -> AllowSplit {
+        let first = self.lines.iter().take_while(|line| line.at == Micros(0));
+        first.fold(
+            AllowSplit::NONE,
+            |set, line| if let Action::AllowSplit(own) = line.action { own } else { set },
+        )
     }
 
     /// Whether any line has such an action.

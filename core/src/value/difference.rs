@@ -25,15 +25,24 @@ pub enum Cause {
     AllKeysInScript,
     /// A pattern of `SORT` lacks the hash tag of the sorted key, and would be refused.
     Pattern,
+    /// It names keys of several slots, and would be refused, because its node lacks `--allow-split`.
+    SplitNotAllowed,
     /// It names keys of several slots, and would run in parts.
     Split,
     /// It is about all keys, and would go through the partitions one by one.
     AllKeys,
+    /// It queues something behind a write of another slot in its pipeline, and could pass that write.
+    PipelineOrder,
 }
 
 impl Cause {
-    /// Whether the command would be refused. Otherwise it would run, and not be atomic.
+    /// Whether the command would be refused. Otherwise it would run, and lose its atomicity or its order.
     pub fn is_refusal(self) -> bool {
-        !matches!(self, Cause::Split | Cause::AllKeys)
+        !matches!(self, Cause::Split | Cause::AllKeys | Cause::PipelineOrder)
+    }
+
+    /// That of a command over several slots which `--allow-split` lets run.
+    pub fn of_split(may_split: bool) -> Cause {
+        if may_split { Cause::Split } else { Cause::SplitNotAllowed }
     }
 }

@@ -144,7 +144,7 @@ pub struct Finding {
     pub command: String,
     /// A stable name, such as `cross-slot`.
     pub cause: String,
-    /// It would be refused. Otherwise it would run, and not be atomic.
+    /// It would be refused. Otherwise it would run, and lose its atomicity or its order.
     pub is_refused: bool,
     pub count: u64,
     pub last_seconds_ago: u64,

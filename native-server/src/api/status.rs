@@ -80,6 +80,8 @@ pub struct Node {
     pub version: Option<String>,
     pub format: Option<u32>,
     pub newest_protocol: Option<u16>,
+    /// Its `--allow-split`, if it answers and has that setting.
+    pub allow_split: Option<String>,
     pub listen: String,
     pub admin: String,
     pub peer: String,

@@ -4,6 +4,7 @@ use super::exit::{DONE, NOT_DONE, complain};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use kvorum_core::base::checksum_seeded;
+use kvorum_core::command::AllowSplit;
 use kvorum_core::sim::{NODE_COUNT_MAX, Options, Profile, RunReport, Script, ScriptProblem, run};
 use serde_json::json;
 use std::io::Write;
@@ -42,6 +43,9 @@ pub struct SimOptions {
     /// Take the faults from this file instead of from the seed
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     script: Option<PathBuf>,
+    /// Give all nodes this --allow-split instead of the one that the seed chooses: numbers of databases with commas, `all` or `none`
+    #[arg(long, value_name = "DATABASES")]
+    allow_split: Option<AllowSplit>,
     /// Print the script of the seed without running it
     #[arg(long, conflicts_with = "seeds")]
     print_script: bool,
@@ -104,26 +108,32 @@ fn say(line: impl std::fmt::Display) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
 
-fn script_of(options: &SimOptions, drawn: &Options, script: Script) -> Result<Script, String> {
-    let Some(file) = &options.script else { return Ok(script) };
-    let name = file.display();
-    let text = std::fs::read_to_string(file).map_err(|error| format!("cannot read {name}: {error}"))?;
-    Script::parse_among(&text, drawn.node_count()).map_err(|error| match error.kind {
-        ScriptProblem::NoNode(_) => format!("{name}: {error}; --nodes chooses up to {NODE_COUNT_MAX}"),
-        _ => format!("{name}: {error}"),
-    })
+/// The options and the script of a run, as the flags change them.
+fn draw(options: &SimOptions, profile: Profile, seed: u64) -> Result<(Options, Script), String> {
+    let (drawn, mut script) = profile.draw_sized(seed, options.nodes)?;
+    if let Some(file) = &options.script {
+        let name = file.display();
+        let text = std::fs::read_to_string(file).map_err(|error| format!("cannot read {name}: {error}"))?;
+        script = Script::parse_among(&text, drawn.node_count()).map_err(|error| match error.kind {
+            ScriptProblem::NoNode(_) => format!("{name}: {error}; --nodes chooses up to {NODE_COUNT_MAX}"),
+            _ => format!("{name}: {error}"),
+        })?;
+    }
+    if let Some(databases) = options.allow_split {
+        script.set_allow_split(databases);
+    }
+    Ok((drawn, script))
 }
 
 fn one(options: &SimOptions, profile: Profile, seed: u64) -> Result<u8, String> {
-    let (drawn, script) = profile.draw_sized(seed, options.nodes)?;
-    let script = script_of(options, &drawn, script)?;
+    let (drawn, script) = draw(options, profile, seed)?;
     if options.print_script {
         say(script);
         return Ok(DONE);
     }
     let report = run(drawn, script);
     if !options.json {
-        describe(&report, profile, seed, options.nodes);
+        describe(&report, profile, seed, options);
     }
     say(json!({
         "seed": seed,
@@ -137,7 +147,7 @@ fn one(options: &SimOptions, profile: Profile, seed: u64) -> Result<u8, String> 
     Ok(if report.violations.is_empty() { DONE } else { NOT_DONE })
 }
 
-fn describe(report: &RunReport, profile: Profile, seed: u64, nodes: Option<u8>) {
+fn describe(report: &RunReport, profile: Profile, seed: u64, options: &SimOptions) {
     let (operations, events, millis) = (report.operations, report.events, report.virtual_time.as_millis());
     say(format_args!("{operations} operations and {events} events in {millis} virtual ms"));
     for violation in &report.violations {
@@ -149,9 +159,10 @@ fn describe(report: &RunReport, profile: Profile, seed: u64, nodes: Option<u8>) 
         } else {
             format!(" --profile {}", profile.name)
         };
-        let size = nodes.map(|nodes| format!(" --nodes {nodes}")).unwrap_or_default();
+        let size = options.nodes.map(|nodes| format!(" --nodes {nodes}")).unwrap_or_default();
+        let split = options.allow_split.map(|it| format!(" --allow-split {it}")).unwrap_or_default();
         let version = env!("CARGO_PKG_VERSION");
-        say(format_args!("repeat with: kvorum sim --seed {seed}{flag}{size} (kvorum {version})"));
+        say(format_args!("repeat with: kvorum sim --seed {seed}{flag}{size}{split} (kvorum {version})"));
     }
 }
 
@@ -160,12 +171,12 @@ fn many(options: &SimOptions, profiles: &[Profile], range: std::ops::Range<u64>)
     let mut first_failing = None;
     for (seed, profile) in range.clone().flat_map(|seed| profiles.iter().map(move |profile| (seed, *profile)))
     {
-        let (drawn, script) = profile.draw_sized(seed, options.nodes)?;
+        let (drawn, script) = draw(options, profile, seed)?;
         let report = run(drawn, script);
         hashes.extend_from_slice(&report.trace_hash.to_le_bytes());
         if !report.violations.is_empty() {
             if !options.json {
-                describe(&report, profile, seed, options.nodes);
+                describe(&report, profile, seed, options);
             }
             first_failing.get_or_insert((report, profile));
         }

@@ -18,5 +18,10 @@ pub fn is_strong(session: &Session, node: &dyn NodeFacts) -> bool {
 /// The session as the sender of a command.
 #[inline]
 pub fn caller_of(session: &Session, node: &dyn NodeFacts, now_ms: u64) -> Caller {
-    session.caller(session.info.id, node.view().map(|view| &**view), now_ms)
+    session.caller(
+        session.info.id,
+        node.view().map(|view| &**view),
+        now_ms,
+        node.settings().tuning.allow_split(),
+    )
 }

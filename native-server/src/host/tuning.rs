@@ -1,8 +1,9 @@
 //! The settings that can change while a node runs, by `CONFIG SET` or by SIGHUP.
 
 use kvorum_core::base::Micros;
+use kvorum_core::command::AllowSplit;
 use std::ops::RangeInclusive;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use tracing::Level;
 
@@ -20,6 +21,8 @@ pub struct Tunables {
     pub request_time_ms: u32,
     /// The CPU time that a transaction may take.
     pub transaction_time_ms: u32,
+    /// The databases in which commands may run in parts.
+    pub allow_split: AllowSplit,
     /// Commands that take so long go into the slow log; -1 for none.
     pub slow_us: i64,
     /// Most entries of the slow log.
@@ -52,6 +55,7 @@ pub struct Tuning {
     transaction_time_us: AtomicU64,
     /// Derived likewise.
     slow_us: AtomicU64,
+    allow_split: AtomicU16,
 }
 
 impl Tuning {
@@ -63,6 +67,7 @@ impl Tuning {
             request_time_us: 0.into(),
             transaction_time_us: 0.into(),
             slow_us: 0.into(),
+            allow_split: 0.into(),
         };
         tuning.set(values);
         tuning
@@ -89,6 +94,7 @@ impl Tuning {
         self.transaction_time_us.store(u64::from(new.transaction_time_ms) * 1_000, Ordering::Relaxed);
         self.request_time_us.store(u64::from(new.request_time_ms) * 1_000, Ordering::Relaxed);
         self.slow_us.store(u64::try_from(new.slow_us).unwrap_or(u64::MAX), Ordering::Relaxed);
+        self.allow_split.store(new.allow_split.bits, Ordering::Relaxed);
     }
     /// How long a request may take.
     #[inline]
@@ -99,6 +105,11 @@ impl Tuning {
     #[inline]
     pub fn transaction_time(&self) -> Micros {
         Micros(self.transaction_time_us.load(Ordering::Relaxed))
+    }
+    /// The databases in which commands may run in parts.
+    #[inline]
+    pub fn allow_split(&self) -> AllowSplit {
+        AllowSplit { bits: self.allow_split.load(Ordering::Relaxed) }
     }
     /// From which time on a command is slow.
     #[inline]

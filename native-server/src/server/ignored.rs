@@ -11,7 +11,8 @@ use kvorum_core::version::Resolve;
 use std::collections::BTreeSet;
 
 /// The settings that SIGHUP puts in force: see [`ServerOptions::tunables`].
-const RELOADED: [&str; 6] = [
+const RELOADED: [&str; 7] = [
+    "allow-split",
     "log",
     "max-connections",
     "request-time",

@@ -9,6 +9,7 @@ use crate::host::unusable::Unusable;
 use crate::shared::access::{Access, Password, PasswordSource};
 use clap::{Args, ValueEnum};
 use kvorum_core::base::ShardIndex;
+use kvorum_core::command::AllowSplit;
 use kvorum_core::control::{Birth, KEYSPACE_COUNT_MAX, Start};
 use kvorum_core::ring::{
     Durability, Mode, PARTITION_COUNT_MAX, PARTITION_COUNT_MIN, Placement, TOKEN_COUNT_DEFAULT,
@@ -148,6 +149,11 @@ pub struct ServerOptions {
     /// Most bytes that a command, transaction or script on strong keys may write: 17M to 64M. By default a quarter of --memory
     #[arg(long, value_parser = step_max, value_name = "BYTES")]
     pub step_max: Option<u64>,
+    /// Databases in which a MULTI, MSET, DEL or RENAME that cannot be one atomic step is done in parts instead of being refused: their
+    /// numbers with commas, `all` or `none`. Other clients can then see it half done, and a failure can leave it so. Give all nodes
+    /// the same value. It has no effect at --listen-cluster
+    #[arg(long, default_value = "none", value_name = "DATABASES")]
+    pub allow_split: AllowSplit,
     /// Commands that take at least this many microseconds go into the slow log; -1 turns it off
     #[arg(long, default_value_t = 10_000, value_name = "MICROSECONDS", allow_negative_numbers = true,
         value_parser = clap::value_parser!(i64).range(Tunables::SLOW_US))]
@@ -368,6 +374,7 @@ impl ServerOptions {
             connections_max: self.max_connections,
             request_time_ms: self.request_time,
             transaction_time_ms: self.transaction_time,
+            allow_split: self.allow_split,
             slow_us: self.slowlog_log_slower_than,
             slow_count_max: self.slowlog_max_len,
             encodings: Default::default(),

@@ -6,7 +6,7 @@ use kvorum_tests::http;
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 /// The answers to commands that are sent in one go, as a pipeline does.

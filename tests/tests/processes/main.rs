@@ -15,6 +15,7 @@ mod operators_day;
 mod starts;
 mod stops;
 
+mod atomicity;
 mod blocking;
 mod can_stop;
 mod collections;

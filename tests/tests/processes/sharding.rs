@@ -136,16 +136,24 @@ fn the_check_adds_up_each_cause_and_misses_no_member() {
             ["EVAL", "undeclared-key", true, 1],
             ["KEYS", "all-keys-in-script", true, 1],
             ["LMOVE", "cross-slot", true, 3],
+            ["MSET", "split", true, 1],
             ["SORT", "pattern", true, 1],
             ["FLUSHDB", "all-keys", false, 1],
-            ["MSET", "split", false, 1],
         ])
     );
     for words in ["0 --check", "0 --rehearse", "0 --yes"] {
         let said = shard(&cluster[0], words, 1);
         let example = r#""waiting\u{1b}[2J" and "running""#;
         assert_says(&said, &["LMOVE would be refused", "3 times", example, "hash tag", "6 findings"]);
-        assert_says(&said, &["MSET would no longer be atomic", "--accept-changes"]);
+        assert_says(
+            &said,
+            &[
+                "MSET would be refused",
+                "--allow-split",
+                "FLUSHDB would no longer be atomic",
+                "--accept-changes",
+            ],
+        );
     }
     shard(&cluster[0], "0 --check --accept-changes", 0);
     assert_says(&shard(&cluster[0], "0 --accept-changes", 1), &["cannot be undone", "--yes"]);
@@ -155,6 +163,29 @@ fn the_check_adds_up_each_cause_and_misses_no_member() {
     shard(&cluster[0], "0 --check", 0);
     cluster[2].kill();
     assert_says(&shard(&cluster[0], "0 --yes", 1), &["n3 does not answer", "1 finding;"]);
+}
+
+#[test]
+fn the_check_finds_a_push_behind_a_write_of_another_slot_and_follows_allow_split() {
+    let cluster = Cluster::start(1, &REDIS_MODE);
+    let mut client = cluster[0].client();
+    let harmless: [&[&str]; 6] = [
+        &["SET a 1", "SET b 2", "HSET c f 3"],
+        &["HSET {q}job f 1", "RPUSH {q}list job", "XADD {q}stream * job 1"],
+        &["GET a", "RPUSH queue job", "SET b 2"],
+        &["SET a 1"],
+        &["RPUSH queue job"],
+        &["MGET a b", "EXISTS a b"],
+    ];
+    harmless.iter().for_each(|lines| _ = pipeline(&mut client, lines));
+    shard(&cluster[0], "0 --check", 0);
+
+    pipeline(&mut client, &["HSET job f 1", "RPUSH queue job", "RPUSH queue job"]);
+    pipeline(&mut client, &["SET a 1", "SET {s}b 1", "XADD {s}stream * job 1"]);
+    play(&mut client, "CONFIG SET allow-split 0\n MSET a 1 b 2\n MGET a b");
+    let said = shard(&cluster[0], "0 --yes", 1);
+    assert_says(&said, &["RPUSH could pass an earlier write", "XADD could pass", "\"queue\"", "4 findings"]);
+    assert_says(&said, &["MSET would no longer be atomic", "MGET would no longer be atomic"]);
 }
 
 #[test]

@@ -18,7 +18,7 @@ const FORM_US_MAX = 10_000_000;
 const FORM_LOOK_US = 50_000;
 /** Core's clients give up sooner than that: a bound of the loop, not a decision. */
 const PATIENCE_US_MAX = 5_000_000;
-const CALM = ["nodes", "n", "r", "w", "resolve", "mode", "single", "placement", "tokens", "partitions", "memtableBytes"];
+const CALM = ["nodes", "n", "r", "w", "resolve", "mode", "single", "allowSplit", "placement", "tokens", "partitions", "memtableBytes"];
 const ALL = ["seed", "profile", ...CALM, "script", "events", "wasm"];
 /** Known to this file alone, so that only `create` makes clusters. */
 const INSIDE = Symbol("inside");
@@ -38,7 +38,8 @@ export class Cluster {
   constructor(inside, handle) {
     if (inside !== INSIDE) throw invalid("a cluster is made with `await Cluster.create(options)`");
     this.#handle = handle;
-    this.#options = Object.freeze(whole.call(() => handle.options()));
+    const { allowSplit, ...resolved } = whole.call(() => handle.options());
+    this.#options = Object.freeze(allowSplit === 0 ? resolved : { ...resolved, allowSplit: databasesOf(allowSplit) });
     this.fault = Object.freeze(this.#faults());
   }
 
@@ -374,6 +375,7 @@ function calmOf(given) {
     throw invalid(`a strong cluster always asks a majority, and has one value of each key: leave out \`r\`, \`w\` and \`resolve\``);
   }
   const single = flag(given.single ?? false, "single");
+  const allowSplit = bitsOf(given.allowSplit ?? []);
   const isRing = choice(given.placement ?? "balanced", "placement", ["balanced", "ring"]) === "ring";
   if (!isRing && given.tokens !== undefined) throw invalid('`tokens` needs `placement: "ring"`');
   const tokens = isRing ? integer(given.tokens ?? 128, "tokens", 1, 1024) : 0;
@@ -381,7 +383,21 @@ function calmOf(given) {
   const partitions = integer(given.partitions ?? PARTITIONS[0], "partitions", ...PARTITIONS);
   if (!Number.isInteger(Math.log2(partitions))) throw invalid(`\`partitions\` must be a power of two, not ${partitions}`);
   const memtableBytes = integer(given.memtableBytes ?? 65_536, "memtableBytes", 1024, 64 * 1024 * 1024);
-  return (module) => Object.assign(new module.Calm(nodes, n, r, w, module.Concurrent[concurrent], partitions, memtableBytes), { single, tokens });
+  return (module) => Object.assign(new module.Calm(nodes, n, r, w, module.Concurrent[concurrent], partitions, memtableBytes), { single, tokens, allowSplit });
+}
+
+const DATABASES = Array.from({ length: 16 }, (_, number) => number);
+const ALL_BITS = 2 ** DATABASES.length - 1;
+
+/** The option `allowSplit` as the module takes it, with a bit for each database. */
+function bitsOf(databases) {
+  if (databases === "all") return ALL_BITS;
+  if (!Array.isArray(databases)) throw invalid('`allowSplit` must be "all" or an array of numbers of databases');
+  return databases.reduce((bits, number) => bits | (1 << integer(number, "a database of allowSplit", 0, DATABASES.length - 1)), 0);
+}
+
+function databasesOf(bits) {
+  return bits === ALL_BITS ? "all" : DATABASES.filter((number) => bits & (1 << number));
 }
 
 function timeOf(until) {

@@ -65,7 +65,7 @@ matrix(RUNS, ({ seed, profile = "default" }) => `seed ${seed} of the profile ${p
 
 test("a profile must be known, and goes with no option of a calm cluster", async () => {
   await assert.rejects(Cluster.create({ seed: 1, profile: "queue" }), fails("INVALID_ARGUMENT", /one of default, .*queues.*not "queue"/));
-  for (const profile of ["backups", "sharding", "functions"]) {
+  for (const profile of ["backups", "sharding", "functions", "transfers"]) {
     await assert.rejects(Cluster.create({ seed: 1, profile }), fails("INVALID_ARGUMENT", /damage, cluster, not/));
   }
   await assert.rejects(Cluster.create({ seed: 1, script: "at 1s shard 0" }), /shard/);

@@ -9,7 +9,7 @@
 
 use super::answers::KeyAccess;
 use super::driver::Driver;
-use crate::data::{Expiry, Op};
+use crate::data::Op;
 use alloc::{collections::VecDeque, vec::Vec};
 
 /// Values of this size or more are large: such writes take turns.
@@ -113,8 +113,10 @@ impl KeyOrder {
 
     fn combine(&mut self, driver: &mut impl Driver, later: &Waiting) -> bool {
         let is_plain = |op: &Op| matches!(op, Op::Put { context: None, w: None, .. });
-        let replaces_all = is_plain(&later.op) && !matches!(later.op, Op::Put { expiry: Expiry::Keep, .. });
-        if !later.may_share || !replaces_all || large_bytes(&later.op) > 0 || self.reads.contains(&later.hash)
+        if !later.may_share
+            || !is_plain(&later.op)
+            || large_bytes(&later.op) > 0
+            || self.reads.contains(&later.hash)
         {
             return false;
         }

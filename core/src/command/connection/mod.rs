@@ -12,6 +12,7 @@
 //! | `key_order` | in an available keyspace, the requests for one key keep their order |
 //! | `lanes` | in a strong keyspace, the commands of one journal keep their order, and travel in batches |
 //! | this file | a task that is not one step runs alone, and a `PUBLISH` follows the commands before it |
+//! | `crossing` | a pipeline whose order sharding would break is counted |
 //! | `reads` | a read is repeated if there is no room for its answer |
 //! | `polls`, `sender`, `running` | after a pause or a hang-up, a waiting write replaces nothing newer |
 
@@ -26,6 +27,7 @@ mod driver;
 mod answers;
 pub(crate) mod lanes;
 
+mod crossing;
 mod key_order;
 mod reads;
 
@@ -52,6 +54,7 @@ use crate::data::{Op, Refusal, Reply};
 use crate::value::Effect;
 use alloc::{boxed::Box, collections::VecDeque, vec::Vec};
 use answers::{Open, WINDOW_MAX};
+use crossing::Crossing;
 use key_order::{KeyOrder, Waiting};
 use lanes::{Batch, Finished, Lanes, Start, Work};
 use reads::{DeferredReads, has_room_for, keep_read};
@@ -77,6 +80,7 @@ pub struct Connection<L, B> {
     pub answers: Answers<L, B>,
     keys: KeyOrder,
     lanes: Lanes,
+    crossing: Crossing,
     /// Each `PUBLISH` that waits for the answers of earlier commands, with its sequence.
     messages: VecDeque<(u32, Publication)>,
     reads: DeferredReads,
@@ -97,6 +101,7 @@ impl<L: Label, B: Buffer> Connection<L, B> {
             answers: Answers::new(first_sequence),
             keys: KeyOrder::default(),
             lanes: Lanes::default(),
+            crossing: Crossing::default(),
             messages: VecDeque::new(),
             reads: DeferredReads::default(),
             sender: Sender::default(),
@@ -268,6 +273,9 @@ impl<L: Label, B: Buffer> Connection<L, B> {
         if access.writes && driver.is_throttling() {
             driver.throttle(&op);
         }
+        if scope == Scope::Keyspace {
+            self.count_crossing(driver, &op, access.writes);
+        }
         let open =
             Open { answer: Some(answer), access, hash, ..open(driver, CommandKind::Request(&op), may_write) };
         let may_share = waits && (open.is_silent || open.answer == Some(Answer::Ok));
@@ -285,9 +293,23 @@ impl<L: Label, B: Buffer> Connection<L, B> {
         }
     }
 
+    /// Follows the requests of a pipeline in a single keyspace, before each gets its sequence.
+    #[inline(always)]
+    fn count_crossing(&mut self, driver: &mut impl Driver, op: &Op, writes: bool) {
+        if self.answers.count() == 0 {
+            self.crossing = Crossing::default();
+        }
+        if writes && let Some(difference) = self.crossing.on_write(op) {
+            let keyspace = driver.session().keyspace;
+            driver.count_difference(keyspace, difference);
+        }
+    }
+
     /// Queues a small step or message. Any other task starts when all earlier commands are answered.
     fn start_task(&mut self, driver: &mut impl Driver<Label = L>, mut task: Box<Task>, may_write: bool) {
         task.set_keyspace(driver.session().keyspace);
+        // A task keeps its place among all slots.
+        self.crossing = Crossing::default();
         let (scope, is_first) = (scope_of(driver), self.answers.count() == 0);
         if let Some(step) = task.step()
             && scope != Scope::Nothing

@@ -4,7 +4,7 @@ use super::GET_BYTES_MAX;
 use crate::base::BTreeSet;
 use crate::command::answer::{Moment, run_on};
 use crate::command::reply::Replies;
-use crate::data::{KEY_BYTES_MAX, Op, Refusal, Reply, VALUE_BYTES_MAX, check_call_sizes};
+use crate::data::{KEY_BYTES_MAX, Op, ReadReply, Refusal, Reply, VALUE_BYTES_MAX, check_call_sizes};
 use crate::value::{Available, Call, Kind, OVERSIZED, Response, Split};
 use crate::version::Sibling;
 use alloc::sync::Arc;
@@ -18,16 +18,59 @@ pub struct KeyByKey {
     is_strong: bool,
     /// The numbers of the keys that are still to be asked, the next one last. `None` until it begins: most are only the fallback of a step.
     left: Option<Vec<u32>>,
-    /// By the number of the key.
-    values: Vec<Option<Bytes>>,
-    value_bytes: usize,
+    values: Values,
     sum: i64,
+}
+
+/// The answer of an `MGET` whose keys are read one by one.
+#[derive(Debug, Default)]
+pub(super) struct Values {
+    /// By the number of the key.
+    all: Vec<Option<Bytes>>,
+    bytes: usize,
+}
+
+impl Values {
+    pub fn new(count: usize) -> Values {
+        Values { all: vec![None; count], bytes: 0 }
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Keeps the string that was read of a key, in place of an earlier one. `Err`: it or the answer is too large.
+    pub fn set(&mut self, number: usize, read: Option<&ReadReply>, moment: Moment) -> Result<(), Refusal> {
+        if read.is_some_and(|read| read.kind == Kind::Chunked) {
+            return Err(Refusal::Invalid(OVERSIZED.trim_start_matches("ERR not done: ")));
+        }
+        let Some(place) = self.all.get_mut(number) else { return Ok(()) };
+        let string = read.filter(|read| read.kind == Kind::String);
+        let value = string.and_then(|read| read.winner(moment.now_ms)).and_then(Sibling::value);
+        self.bytes = self.bytes + value.map_or(0, Bytes::len) - place.as_ref().map_or(0, Bytes::len);
+        *place = value.cloned();
+        if self.bytes > GET_BYTES_MAX {
+            *self = Values::default();
+            return Err(Refusal::Invalid("the values total more than 512 MiB; ask for fewer keys at once"));
+        }
+        Ok(())
+    }
+
+    pub fn encode(&self, out: &mut Replies<'_>) {
+        out.array(self.all.len());
+        for value in &self.all {
+            match value {
+                Some(value) => out.value(value),
+                None => out.null(),
+            }
+        }
+    }
 }
 
 impl KeyByKey {
     /// One that has asked nothing yet.
     pub fn new(call: Arc<Call>, is_strong: bool) -> KeyByKey {
-        KeyByKey { call, is_strong, left: None, values: Vec::new(), value_bytes: 0, sum: 0 }
+        KeyByKey { call, is_strong, left: None, values: Values::default(), sum: 0 }
     }
     pub(super) fn call(&self) -> &Call {
         &self.call
@@ -36,12 +79,12 @@ impl KeyByKey {
         self.call.definition.split == Some(Split::Values)
     }
     pub(super) fn answer_bytes(&self) -> usize {
-        if self.values.is_empty() { 0 } else { self.value_bytes }
+        self.values.bytes()
     }
     fn begin(&mut self) -> Vec<u32> {
         let (keys, mut seen): (Vec<&Bytes>, _) = (self.call.keys().collect(), BTreeSet::new());
         if self.keeps_values() {
-            self.values = vec![None; keys.len()];
+            self.values = Values::new(keys.len());
         }
         // Only the last value of a key is written, because shards may finish two puts in either order.
         let is_asked = |number: &u32| {
@@ -75,14 +118,8 @@ impl KeyByKey {
     pub(super) fn on_reply(&mut self, number: u32, reply: &Reply, moment: Moment) -> Result<(), Refusal> {
         let count_in = |response: &Response| if let Response::Integer(count) = response { *count } else { 0 };
         match reply {
-            Reply::Read(read) if self.keeps_values() && read.kind == Kind::Chunked => {
-                return Err(Refusal::Invalid(OVERSIZED.trim_start_matches("ERR not done: ")));
-            }
             Reply::Read(read) if self.keeps_values() => {
-                let value =
-                    read.winner(moment.now_ms).and_then(Sibling::value).filter(|_| read.kind == Kind::String);
-                self.value_bytes += value.map_or(0, Bytes::len);
-                self.values.get_mut(number as usize).into_iter().for_each(|place| *place = value.cloned());
+                self.values.set(number as usize, Some(read), moment)?
             }
             Reply::Read(read) => {
                 self.sum +=
@@ -91,23 +128,11 @@ impl KeyByKey {
             Reply::Written(written) => self.sum += i64::from(written.existed),
             _ => self.sum += reply.response().map_or(0, count_in),
         }
-        if self.value_bytes > GET_BYTES_MAX {
-            self.values.clear();
-            return Err(Refusal::Invalid("the values total more than 512 MiB; ask for fewer keys at once"));
-        }
         Ok(())
     }
     pub(super) fn encode(&self, out: &mut Replies<'_>) {
         match self.call.definition.split {
-            Some(Split::Values) => {
-                out.array(self.values.len());
-                for value in &self.values {
-                    match value {
-                        Some(value) => out.value(value),
-                        None => out.null(),
-                    }
-                }
-            }
+            Some(Split::Values) => self.values.encode(out),
             Some(Split::Sum) => out.integer(self.sum),
             _ => out.ok(),
         }

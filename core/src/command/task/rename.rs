@@ -1,5 +1,5 @@
-//! `RENAME` across slots of a strong keyspace. Its keys may have different owners, so it is not one step: it copies the value with its expiry,
-//! and deletes the source only if that is unchanged. Otherwise it copies again. So no write to the source is lost.
+//! `RENAME` across slots of a strong keyspace, with `--allow-split`. Its keys may have different owners, so it is not one step: it copies the
+//! value with its expiry, and deletes the source only if that is unchanged. Otherwise it copies again. So no write to the source is lost.
 
 use crate::command::answer::{Moment, refusal_message, refuse};
 use crate::command::reply::Replies;

@@ -35,6 +35,7 @@ checks! {
     Paxos, C1, "promises, proposals, votes and decisions";
     Remembered, C1, "owners, searched for forgotten requests";
     Ledger, C1, "answers about a bank's ledger";
+    Transfers, C1, "transfers and audits over several slots";
     Watch, C1, "commits whose watched key had changed";
     Walks, C1, "walks over a keyspace that is being sharded";
     Preflight, C1, "commands whose count in the preflight was held against the rehearsal";

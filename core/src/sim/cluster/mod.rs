@@ -23,6 +23,7 @@ pub(super) use network::LATE_MAX;
 
 use crate::base::trace::{Kind, push_record, split};
 use crate::base::{KeyspaceId, MemberId, Micros, checksum};
+use crate::command::AllowSplit;
 use crate::control::{Birth, Destination};
 use crate::data::Audit;
 use crate::lsm;
@@ -61,6 +62,8 @@ pub(crate) struct Cluster {
     pub digest: Option<Digest>,
     /// Operations a second, all clients together.
     pub load: u32,
+    /// The setting of all nodes.
+    pub allow_split: AllowSplit,
     pub power_cut_at: Option<Micros>,
     /// When faults ended, if they have.
     pub healed_at: Option<Micros>,
@@ -83,6 +86,7 @@ impl Cluster {
             trace: Recorder::new(options.keep_trace),
             digest: None,
             load: 0,
+            allow_split: AllowSplit::NONE,
             power_cut_at: None,
             healed_at: None,
             has_operator: script.has(|action| *action == Action::Operator),

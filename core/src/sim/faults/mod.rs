@@ -23,6 +23,7 @@ mod large;
 mod moves;
 mod slow;
 mod stalls;
+mod transfers;
 
 pub(super) use nemesis::starts;
 pub use nemesis::{calm_script, default_script};

@@ -40,6 +40,8 @@ enum Source {
     Sharding,
     /// Runs of `strong`, in which function libraries change.
     Functions,
+    /// Runs of `strong`, with transactions over several slots.
+    Transfers,
 }
 
 impl Profile {
@@ -157,6 +159,11 @@ impl Profile {
             summary: "function libraries that change while leaders are paused or cut off",
             source: Source::Functions,
         },
+        Profile {
+            name: "transfers",
+            summary: "transactions and reads over several slots, with and without --allow-split",
+            source: Source::Transfers,
+        },
     ];
 
     const fn of(
@@ -175,7 +182,10 @@ impl Profile {
     pub fn named(name: &str) -> Option<Profile> {
         let is_built = |it: &Profile| {
             HAS_SERVER_PROFILES
-                || !matches!(it.source, Source::Backups | Source::Sharding | Source::Functions)
+                || !matches!(
+                    it.source,
+                    Source::Backups | Source::Sharding | Source::Functions | Source::Transfers
+                )
         };
         Profile::ALL.iter().copied().filter(is_built).find(|profile| profile.name == name)
     }
@@ -190,6 +200,7 @@ impl Profile {
             Source::Cluster => &[Pipelines, Redirections, Masters],
             Source::Sharding => &[Switches, Walks, Preflight],
             Source::Functions => &[Functions],
+            Source::Transfers => &[Transfers],
             Source::Queues => &[Jobs, Deliveries, Watch],
             Source::Hazard(Hazard::Joins) => &[Settled],
             Source::Hazard(Hazard::Moves) => &[Zones, Plans, Room, Moves],
@@ -257,7 +268,8 @@ impl Profile {
             Source::Cluster => (super::cluster::options(seed), None),
             Source::Sharding if HAS_SERVER_PROFILES => (super::sharding::options(seed), None),
             Source::Functions if HAS_SERVER_PROFILES => (super::functions::options(seed), None),
-            Source::Backups | Source::Sharding | Source::Functions => {
+            Source::Transfers if HAS_SERVER_PROFILES => (super::transfers::options(seed), None),
+            Source::Backups | Source::Sharding | Source::Functions | Source::Transfers => {
                 unreachable!("this build names no such profile")
             }
             Source::BugScenes => (options_for(bug_of(seed), seed), None),
@@ -276,6 +288,9 @@ impl Profile {
             }
             (Source::Functions, _) if HAS_SERVER_PROFILES => {
                 return with_ring(options, super::functions::script(options));
+            }
+            (Source::Transfers, _) if HAS_SERVER_PROFILES => {
+                return with_ring(options, super::transfers::script(options));
             }
             (_, Some(hazard)) => hazard.script(options),
             (_, None) => return with_ring(options, default_script(options)),

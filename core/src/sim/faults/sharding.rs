@@ -1,10 +1,11 @@
 //! Draws the runs of the profile `sharding`: those of `strong`, in which an operator shards a single keyspace.
 //!
 //! The operator rehearses, begins and cancels several times, and each attempt meets a fault of its own. The seed modulo 8
-//! chooses the keyspace and its clients. One seed in eight has no faults, and lets nothing fail.
+//! chooses the keyspace and its clients. One seed in eight has no faults, and lets nothing fail. Half of the seeds have `--allow-split`.
 
 use super::nemesis::{FAULTS_AT, LOAD_AT, default_script};
 use crate::base::{KeyspaceId, Micros, Random};
+use crate::command::AllowSplit;
 use crate::ring::{Durability, source_of};
 use crate::sim::options::{FaultLevels, Level, Options};
 use crate::sim::script::{Action, Line, NodeIndex, Script};
@@ -89,6 +90,9 @@ pub(crate) fn script(options: &Options) -> Script {
     let (clients, keyspaces) = scene.parts();
     for action in clients {
         script.lines.insert(0, Line { at: Micros(0), action: action.clone() });
+    }
+    if Random::named(options.seed, "allow-split").chance(1, 2) {
+        script.set_allow_split(AllowSplit::ALL);
     }
     if let Some(demand) = scene.demand() {
         script.push(FAULTS_AT, Action::Await(None));

@@ -1,5 +1,6 @@
 //! What a line of a script does to a world, or demands of it.
 
+use crate::command::AllowSplit;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::fmt;
@@ -197,6 +198,10 @@ pub enum Action {
     Pipelines,
     /// The cluster is founded with its first strong keyspace single.
     Single,
+    /// From now on all nodes have this `--allow-split`.
+    AllowSplit(AllowSplit),
+    /// Further connections move money among accounts of several slots.
+    Transfers,
     /// The cluster is founded with the placement `ring`, and so many tokens for each member.
     Ring(u16),
     /// Requests that have a majority have to succeed within so many milliseconds. A script with this line has steady clients.

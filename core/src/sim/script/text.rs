@@ -247,6 +247,10 @@ fn parse_line(words: &[&str], node_count: u8) -> Result<Line, Wrong> {
         ("backups", []) if HAS_SERVER_PROFILES => Action::Backups,
         ("patient", []) => Action::Patient,
         ("listen", []) => Action::Listen,
+        ("allow-split", [set]) => {
+            Action::AllowSplit(set.parse().map_err(|_| Wrong(ScriptProblem::NoAction, words[2..].join(" ")))?)
+        }
+        ("transfers", []) if HAS_SERVER_PROFILES => Action::Transfers,
         ("single", []) => Action::Single,
         ("ring", [count]) => Action::Ring(parse_bounded(count, TOKEN_COUNT_MAX)?.max(1)),
         ("pipelines", []) => Action::Pipelines,
@@ -430,6 +434,8 @@ impl fmt::Display for Line {
             Action::Patient => f.write_str("patient"),
             Action::Listen => f.write_str("listen"),
             Action::Single => f.write_str("single"),
+            Action::AllowSplit(set) => write!(f, "allow-split {set}"),
+            Action::Transfers => f.write_str("transfers"),
             Action::Ring(count) => write!(f, "ring {count}"),
             Action::Pipelines => f.write_str("pipelines"),
             Action::Progress(ms) => write!(f, "progress {ms}"),
@@ -520,6 +526,8 @@ at 4.5s journals 12
 at 4.5s burst 480
 at 4.5s work 400
 at 4.5s single
+at 4.5s allow-split 0,8
+at 4.5s transfers
 at 4.5s ring 8
 at 4.5s pipelines
 at 4.5s call n1 c7 LPUSH jobs a%20b ''
@@ -532,7 +540,7 @@ at 6s heal
     fn a_script_reads_back_as_it_was_printed() {
         let script = Script::parse(ALL).unwrap();
         assert_eq!(script.to_string(), ALL);
-        assert_eq!(script.lines.len(), 44);
+        assert_eq!(script.lines.len(), 46);
         assert_eq!(script.end(), Micros::from_secs(6));
     }
 

@@ -12,8 +12,8 @@ pub use threads::{ClientId, PAUSE_MIN, Socket, Threads};
 
 use crate::base::{KeyspaceId, Micros, Now, Random};
 use crate::command::{
-    self, Args, Blocking, Buffer, CommandError, CommandKind, Driver, Encoded, Interruption, Label, Limits,
-    Moment, Origin, Polls, Publication, RunningTask, Session, Task, Ticket,
+    self, AllowSplit, Args, Blocking, Buffer, Caller, CommandError, CommandKind, Driver, Encoded,
+    Interruption, Label, Limits, Moment, Origin, Polls, Publication, RunningTask, Session, Task, Ticket,
 };
 use crate::data::{Op, Reply, Request, Since};
 use crate::ring::View;
@@ -27,6 +27,7 @@ pub struct Node<'a> {
     view: Option<Arc<View>>,
     now: Now,
     request_time: Micros,
+    allow_split: AllowSplit,
     polls: &'a Polls,
     random: &'a mut Random,
 }
@@ -40,7 +41,11 @@ impl<'a> Node<'a> {
         random: &'a mut Random,
     ) -> Self {
         let now = cluster.hosts[usize::from(at.0)].now(cluster.now);
-        Node { view: cluster.view_of(at), now, request_time, polls, random }
+        Node { view: cluster.view_of(at), now, request_time, allow_split: cluster.allow_split, polls, random }
+    }
+
+    fn caller(&self, session: &Session, client: u64) -> Caller {
+        session.caller(client, self.view.as_deref(), self.now.wall.as_millis(), self.allow_split)
     }
 
     fn moment(&self) -> Moment {

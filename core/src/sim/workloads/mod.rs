@@ -22,6 +22,7 @@ mod redirections;
 mod sessions;
 mod sharding;
 mod steady;
+mod transfers;
 mod workers;
 mod write_once;
 
@@ -57,6 +58,7 @@ use pipelines::Pipelines;
 use sessions::Sessions;
 use sharding::Operator;
 use steady::Steady;
+use transfers::Transfers;
 use workers::Workers;
 use write_once::WriteOnce;
 
@@ -132,6 +134,7 @@ impl Workloads {
             if HAS_SERVER_PROFILES { Collections::of(options, script).map(boxed) } else { None },
             if HAS_SERVER_PROFILES { Operator::of(options, script).map(boxed) } else { None },
             if HAS_SERVER_PROFILES { Functions::of(options, script).map(boxed) } else { None },
+            if HAS_SERVER_PROFILES { Transfers::of(options, script).map(boxed) } else { None },
         ];
         Workloads {
             keys: KeyClients::new(options, script),

@@ -115,6 +115,7 @@ impl World {
                 host.disks.iter_mut().for_each(|disk| disk.faults_mut().capacity_bytes = Some(bytes.into()))
             }
             Action::Settled => self.checkers.keys.demand_settled(&self.cluster, &mut self.findings),
+            Action::AllowSplit(databases) => self.cluster.allow_split = databases,
             Action::Turns(micros) => self.gathering = Micros(u64::from(micros)),
             Action::Protocol(node, number) if let Some(host) = self.cluster.host(node) => {
                 host.release.is_older_installed = number == RELEASE_BEFORE

@@ -19,8 +19,6 @@ pub enum Available {
     Delete(Option<KvOptions>),
     /// Change when it ends, and answer whether that was done.
     Expire(Expiry, ExpireWhen),
-    /// Answer with the value, and then change when it ends.
-    ReadThenExpire(Expiry),
 }
 
 /// The options of the `KV.` commands.

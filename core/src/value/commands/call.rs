@@ -139,6 +139,10 @@ impl Call {
     pub fn key(&self) -> Option<&Bytes> {
         self.keys().next()
     }
+    /// The key of that number.
+    pub fn key_at(&self, number: usize) -> Option<&Bytes> {
+        self.words.get(*self.key_indexes.get(number)? as usize)
+    }
     /// Whether it may read keys that it does not name.
     #[inline]
     pub fn reads_other_keys(&self) -> bool {

@@ -75,8 +75,8 @@ pub struct Definition {
     pub keys: &'static [KeySpec],
     /// `None`: its keys have to change in one step.
     pub split: Option<Split>,
-    /// Whether it is one of the basic commands on strings and keys. `MULTI` checks their arguments when it queues them, and runs them one
-    /// by one if they are too much for a step.
+    /// Whether it is one of the basic commands on strings and keys. With `--allow-split`, `MULTI` runs them one by one if they are too much
+    /// for a step.
     pub is_basic: bool,
     /// It removes what its arguments name, also from a key that a clock hides.
     pub(super) deletes: bool,

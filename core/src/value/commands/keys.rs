@@ -104,7 +104,7 @@ fn parse_expiry(args: Args<'_>, unit: Unit, now_ms: u64) -> Done<(Lifetime, Expi
 
 fn as_expiry(args: Args<'_>, unit: Unit, now_ms: u64) -> Done<Option<Available>> {
     let (lifetime, when) = parse_expiry(args, unit, now_ms)?;
-    Ok(Some(Available::Expire(lifetime.at(now_ms), when)))
+    Ok((when == ExpireWhen::Always).then(|| Available::Expire(lifetime.at(now_ms), when)))
 }
 
 fn expire(run: &mut Run<'_, '_>, unit: Unit) -> Done {

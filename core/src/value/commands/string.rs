@@ -41,7 +41,7 @@ pub(super) const COMMANDS: &[Definition] = &basic([
     Definition::new("getdel", 2, &[TAKE], Exchanges, get_and_delete).deletes(),
     Definition::new("getex", -2, &[EXCHANGE], Exchanges, get_and_expire)
         .effect_of(|args| if args.len() > 1 { Exchanges } else { Reads })
-        .available(read_then_expire),
+        .available(|args, now_ms| Ok(new_lifetime(args, now_ms)?.is_none().then_some(Available::Read))),
     Definition::new("incr", 2, &[EXCHANGE], Adds, |run| add(run, 1)),
     Definition::new("decr", 2, &[EXCHANGE], Adds, |run| add(run, -1)),
     Definition::new("incrby", 3, &[EXCHANGE], Adds, |run| add(run, run.args.integer(1)?)),
@@ -143,8 +143,9 @@ impl<'a> Setting<'a> {
         Ok(Setting { lifetime: end.lifetime(args, now_ms)?.unwrap_or(Lifetime::FOREVER), ..setting })
     }
     fn as_put(self, value: Bytes, now_ms: u64) -> Option<Available> {
-        (self.when == When::Always && !self.returns_old)
-            .then(|| Available::Put(value, self.lifetime.at(now_ms), None))
+        let expiry = self.lifetime.at(now_ms);
+        (self.when == When::Always && !self.returns_old && expiry != Expiry::Keep)
+            .then(|| Available::Put(value, expiry, None))
     }
     /// Gives the key in one argument the value in another. Returns whether the condition was met, and what the
     /// key held. That is left empty unless the answer needs it.
@@ -240,11 +241,6 @@ fn get_and_expire(run: &mut Run<'_, '_>) -> Done {
     get(run)?;
     let entry = run.draft.find(run.args.get(0))?;
     change_end(run.draft, entry, expiry, ExpireWhen::Always).map(drop)
-}
-
-fn read_then_expire(args: Args<'_>, now_ms: u64) -> Done<Option<Available>> {
-    let lifetime = new_lifetime(args, now_ms)?;
-    Ok(Some(lifetime.map_or(Available::Read, |lifetime| Available::ReadThenExpire(lifetime.at(now_ms)))))
 }
 
 fn add(run: &mut Run<'_, '_>, by: i64) -> Done {

@@ -94,11 +94,22 @@ fn described(cause: Cause) -> (&'static str, &'static str, &'static str) {
             "a pattern of BY or GET lacks the hash tag of the sorted key",
             "give the sorted key and the patterns one hash tag",
         ),
+        Cause::SplitNotAllowed => (
+            "split",
+            "its keys are of several slots",
+            "give them one hash tag, or keep them in another single database. If the program can do without atomicity, start \
+             all nodes with --allow-split for this database",
+        ),
         Cause::Split => (
             "split",
             "its keys are of several slots, so it would run in parts",
             "if the program relies on all or nothing, give the keys one hash tag. That is a must for RENAME or COPY of \
              a key above --step-max, which would be refused",
+        ),
+        Cause::PipelineOrder => (
+            "pipeline-order",
+            "its pipeline has written a key of another slot before it, and a worker could take its element before that key is stored",
+            "give both keys one hash tag, or wait for the answer to the first write",
         ),
         Cause::AllKeys => (
             "all-keys",
@@ -120,7 +131,9 @@ fn sum(members: Vec<Counts>) -> Counts {
     let covered_seconds = members.iter().map(|counts| counts.covered_seconds).min().unwrap_or(0);
     let mut commands: Vec<Finding> = Vec::new();
     for found in members.into_iter().flat_map(|counts| counts.commands) {
-        match commands.iter_mut().find(|it| (&it.command, &it.cause) == (&found.command, &found.cause)) {
+        match commands.iter_mut().find(|it| {
+            (&it.command, &it.cause, it.is_refused) == (&found.command, &found.cause, found.is_refused)
+        }) {
             Some(known) => {
                 known.count = known.count.saturating_add(found.count);
                 known.last_seconds_ago = known.last_seconds_ago.min(found.last_seconds_ago);

@@ -5,7 +5,8 @@ use crate::api::reports::Reported;
 use crate::reactor::Shared;
 use kvorum_core::data::{Counters, Snapshot, Standing};
 use kvorum_core::lsm::Error as EngineError;
-use kvorum_core::node::{Disk, Facts, Problem, Unanswering, problems};
+use kvorum_core::node::{Disk, Facts, Problem, Severity, Unanswering, problems};
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
@@ -57,6 +58,27 @@ fn disk(snapshots: &[Snapshot], refusals: &[EngineError]) -> Disk {
         Some(_) if !matches!(measured, Disk::Full { .. }) => Disk::Full { free_bytes: 0 },
         _ => measured,
     }
+}
+
+/// The problem of members, each given with its name, whose `--allow-split` differs. Only the status knows the values of all, so no
+/// member has it on its own list.
+pub fn differing_allow_split<'a>(members: impl Iterator<Item = (&'a str, &'a str)>) -> Option<Reported> {
+    let mut names: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    members.for_each(|(name, value)| names.entry(value).or_default().push(name));
+    let values: Vec<String> =
+        names.iter().map(|(value, names)| format!("{value} at {}", names.join(", "))).collect();
+    (values.len() > 1).then(|| Reported {
+        code: "allow-split-differs".into(),
+        severity: Severity::Warning.name().into(),
+        message: format!(
+            "some members refuse commands that others do in parts: --allow-split is {}",
+            values.join("; ")
+        ),
+        next_step: "give all members the same value: `CONFIG SET allow-split` changes it at once, and the flag, the variable or \
+                    the settings file keeps it over a restart"
+            .into(),
+        nodes: names.into_values().flatten().map(String::from).collect(),
+    })
 }
 
 /// The lists of several members as one, the critical problems first. What several of them say appears once.

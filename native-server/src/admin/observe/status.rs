@@ -51,6 +51,8 @@ pub struct Local {
     format: Option<u32>,
     /// The newest peer protocol of its build.
     newest_protocol: Option<u16>,
+    /// Its `--allow-split`. A node of the release before has none.
+    allow_split: Option<String>,
     usage: Usage,
     /// What it holds of each database.
     sizes: Sizes,
@@ -130,6 +132,7 @@ pub async fn describe(admin: &Admin, is_brief: bool) -> Local {
         version: env!("CARGO_PKG_VERSION").into(),
         format: Some(Format::LATEST.0),
         newest_protocol: Some(Protocols::ALL.newest),
+        allow_split: Some(admin.shared.settings.tuning.allow_split().to_string()),
         usage: usage::measure(admin),
         sizes: admin.shared.view().map(|view| sizes::held(&view, &snapshots)).unwrap_or_default(),
         progress: problems::standing(&snapshots).progress,
@@ -197,6 +200,7 @@ async fn cluster(admin: &Admin, view: &View, own: Local, is_brief: bool) -> Stat
             version: answer.map(|local| local.version.clone()),
             format: answer.and_then(|local| local.format),
             newest_protocol: answer.and_then(|local| local.newest_protocol),
+            allow_split: answer.and_then(|local| local.allow_split.clone()),
             listen: member.listen.clone(),
             admin: member.admin.clone(),
             peer: member.peer.clone(),
@@ -228,6 +232,9 @@ async fn cluster(admin: &Admin, view: &View, own: Local, is_brief: bool) -> Stat
         let Local { sizes, progress, .. } = answers.get(&member.name)?;
         Some(Holding { member: member.id, sizes, is_behind: member.refilling || progress.is_some() })
     });
+    let splits =
+        answers.iter().filter_map(|(name, local)| Some((name.as_str(), local.allow_split.as_deref()?)));
+    let differing = problems::differing_allow_split(splits);
     Status {
         epoch: topology.epoch.0,
         lineage: format!("{:016x}", topology.lineage),
@@ -254,7 +261,7 @@ async fn cluster(admin: &Admin, view: &View, own: Local, is_brief: bool) -> Stat
         caches: view.topology.settings.limits.iter().map(|(id, limits)| (id.0, *limits)).collect(),
         standalone: view.topology.settings.standalone,
         nodes: topology.members.iter().map(node).collect(),
-        problems: problems::merge(current.flat_map(|local| &local.problems)),
+        problems: problems::merge(current.flat_map(|local| &local.problems).chain(&differing)),
         moving: view.topology.moving_count().max(view.topology.merging.len()),
         partitions: topology.partitions.iter().filter(|_| !is_brief).enumerate().map(partition).collect(),
         hints: answers.values().map(|local| local.hints).sum(),

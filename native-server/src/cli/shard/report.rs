@@ -42,10 +42,14 @@ impl Report {
         if counts.commands.is_empty() {
             writeln!(f, "None of them would be refused, or no longer atomic.")?;
         }
-        for Finding { command, is_refused, count, last_seconds_ago, example, why, cure, .. } in
+        for Finding { command, is_refused, count, last_seconds_ago, example, why, cure, cause } in
             &counts.commands
         {
-            let effect = if *is_refused { "would be refused" } else { "would no longer be atomic" };
+            let effect = match cause.as_str() {
+                _ if *is_refused => "would be refused",
+                "pipeline-order" => "could pass an earlier write",
+                _ => "would no longer be atomic",
+            };
             writeln!(f, "\n{command} {effect}: {why}")?;
             writeln!(f, "  seen:    {}, last {} ago", counted(*count, "time"), time(*last_seconds_ago))?;
             if !example.is_empty() {

@@ -62,6 +62,7 @@ fn settings(session: &Session, node: &dyn NodeFacts) -> Vec<(&'static str, Strin
     let encodings = encodings.map(|((name, default), value)| (*name, value.unwrap_or(*default).to_string()));
     let (bytes_max, policy) = maxmemory(session.keyspace, node);
     let own = [
+        ("allow-split", tuned.allow_split.to_string()),
         ("appendfsync", fsync.into()),
         ("appendonly", "yes".into()),
         ("bind", host.into()),
@@ -169,6 +170,7 @@ fn set(args: Args<'_>, session: &Session, node: &dyn NodeFacts) -> Result<(), Co
                 continue;
             }
             match name.as_str() {
+                "allow-split" => tuned.allow_split = text.parse().map_err(failed)?,
                 "loglevel" => {
                     tuned.log = level(&text)
                         .ok_or_else(|| failed("argument must be error, warn, info, debug or trace"))?

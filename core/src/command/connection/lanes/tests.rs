@@ -18,6 +18,7 @@ fn lanes_of(scope: Scope, commands: &str) -> Lanes {
         protocol: Protocol::V2,
         now_ms: 0,
         is_cluster_client: false,
+        may_split: true,
     };
     let (mut lanes, mut multi) = (Lanes::default(), Multi::default());
     for (sequence, line) in (0..).zip(commands.split("; ")) {

@@ -83,8 +83,11 @@ impl Probes {
             *is_counted = Some(is_counted_by_leader || socket.difference_count() > 0);
         } else {
             let keys = &socket.fresh_keys;
-            let is_split =
-                keys.first().is_some_and(|first| !is_of_slot(keys.iter().map(|key| &key[..]), first));
+            // Such a read asks each key by itself too, but shows them at one moment. The profile `transfers` checks that.
+            let is_snapshot = !cx.cluster.allow_split.contains(KEYSPACE)
+                && ["MGET", "EXISTS"].iter().any(|name| PROBES[number].starts_with(name));
+            let is_split = !is_snapshot
+                && keys.first().is_some_and(|first| !is_of_slot(keys.iter().map(|key| &key[..]), first));
             *is_changed = Some(is_split || answers.iter().any(|answer| answer.starts_with('-')));
         }
         let Some((is_counted, is_changed)) = is_counted.zip(*is_changed) else { return };

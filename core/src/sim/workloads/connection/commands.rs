@@ -128,7 +128,7 @@ fn queued(
     node: &mut Node<'_>,
 ) -> Result<Queued, CommandError> {
     if let Parsed::Call(call) = parsed {
-        let caller = session.caller(client, node.view.as_deref(), node.now.wall.as_millis());
+        let caller = node.caller(session, client);
         return session.queued_call(call, caller);
     }
     session.queued_setting(parsed.verb(), args).unwrap_or_else(|| {
@@ -145,7 +145,7 @@ fn run(
     node: &mut Node<'_>,
     out: &mut Replies<'_>,
 ) -> Result<Option<Route>, CommandError> {
-    let caller = session.caller(client, node.view.as_deref(), node.now.wall.as_millis());
+    let caller = node.caller(session, client);
     match parsed {
         Parsed::Call(call) => route(call, true, caller).map(Some),
         Parsed::Other(Verb::Exec) => {

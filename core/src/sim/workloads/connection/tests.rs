@@ -40,7 +40,14 @@ impl Bench {
         let (random, request_time) = (&mut Random::named(0, "bench"), Micros::from_secs(1));
         call(
             &mut self.connection,
-            &mut Node { view: None, now: self.now, request_time, polls: &self.polls, random },
+            &mut Node {
+                view: None,
+                now: self.now,
+                request_time,
+                allow_split: AllowSplit::NONE,
+                polls: &self.polls,
+                random,
+            },
         )
     }
 

@@ -34,6 +34,7 @@ impl Node {
             slow_count_max: 0,
             encodings: Default::default(),
             given_mode: None,
+            allow_split: Default::default(),
         };
         let settings = NodeSettings {
             starts_standalone: false,
