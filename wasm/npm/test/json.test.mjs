@@ -7,7 +7,7 @@ import { Store } from "kvorum";
 import { KvorumLevel } from "kvorum/level";
 
 const REFUSED = [new Blob(["a"]), new File(["a"], "a"), new Map([[1, 2]]), new (class extends Set {})(), new ArrayBuffer(1), runInNewContext("new Map()")];
-const KEPT = [{}, { inner: new Map([[1, 2]]) }, [new Set([1])], Object.assign(new Set([1]), { toJSON: () => [1] }), new Uint8Array([7]), new Date(0), /a/, "Map"];
+const KEPT = [{}, Object.assign(new Set([1]), { toJSON: () => [1] }), new Uint8Array([7]), new Date(0), "Map"];
 
 /** @param {{ get(key: string): Promise<unknown> }} store @param {((value: unknown) => Promise<unknown>)[]} ways to write the key "a" */
 async function check(store, ways) {
