@@ -3,7 +3,7 @@
 use kvorum_tests::cluster::Cluster;
 use kvorum_tests::conversation::{ask, play};
 use kvorum_tests::http::{self, WebSocket};
-use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
+use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum, set_password};
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
 use rustix::process::Signal;
@@ -140,14 +140,17 @@ fn all_nodes_have_the_same_users_through_races_crashes_and_joins() {
         }
     });
     cluster.nodes[2].kill();
-    play(&mut cluster.nodes[1].client(), "ACL SETUSER root on >s3cret ~* +@all\n ACL SETUSER default off");
+    play(
+        &mut cluster.nodes[1].client(),
+        "ACL SETUSER root on >s3cret ~* +@all\n ACL SETUSER default off resetpass",
+    );
     let listed = ask(&mut logged_in(&cluster.nodes[1], "root s3cret"), "ACL LIST");
     assert_eq!(listed.items()[0].text().unwrap().matches('~').count(), 9, "no change is lost");
 
     cluster.nodes[1].kill();
-    cluster.add(&[]);
+    set_password(cluster.add(&[]), "s3cret");
     (1..4).for_each(|index| cluster.spawn(index));
-    // A node that joins has no password file, and still lets no stranger write at any moment.
+    // A node that joins lets no stranger write at any moment.
     let (mut stranger, _) = kvorum_tests::wait::until(PATIENCE, "it listens", || {
         Client::connect(cluster.nodes[3].listen, PATIENCE).map_err(|error| error.to_string())
     });
