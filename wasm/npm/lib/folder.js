@@ -1,6 +1,6 @@
 import { KvorumError, invalid, removed } from "./errors.js";
 import { failureOf, told } from "./failures.js";
-import { holdFolder } from "./lock.js";
+import { holdFolder, isLock } from "./lock.js";
 
 /** So much background work is done with a commit at most: some milliseconds. */
 const TEND_BYTES = 512 << 10;
@@ -10,6 +10,9 @@ const TURN_MS = 4;
 const LOOK_MS = 0.05;
 /** The names of an engine's files: `FileId` in `core/src/storage/mod.rs`. */
 const ENGINE_FILE = /^(CURRENT|\d{6,}\.(wal|sst|manifest|tmp))$/;
+/** Only the owner may use a store's files and folders. */
+const [FILE_MODE, FOLDER_MODE] = [0o600, 0o700];
+const STICKY = 0o1000;
 
 /** Taken now, for a test of the app may replace the timers later, and writes must not wait for those. */
 const setImmediate = globalThis.process?.getBuiltinModule?.("node:timers")?.setImmediate;
@@ -45,7 +48,7 @@ class FolderFiles {
     return !this.#isRemoved;
   }
   open(name, make) {
-    const file = told(() => this.#fs.openSync(this.#path(name), make ? "wx+" : "r+"));
+    const file = told(() => this.#fs.openSync(this.#path(name), make ? "wx+" : "r+", FILE_MODE));
     if (file >= 0 && name.endsWith(".wal")) this.#logs.add(file);
     return file;
   }
@@ -152,6 +155,7 @@ export async function openFolder(name) {
   try {
     makeFolder(fs, path, folder);
     const { marker, letGo } = await holdStore(fs, path, folder);
+    closeToOthers(fs, path, folder);
     const files = new FolderFiles(fs, folder, marker);
     return { files, host: hostOf(files, letGo) };
   } catch (cause) {
@@ -231,12 +235,12 @@ function hostOf(files, letGo) {
 function makeFolder(fs, path, folder) {
   const above = path.dirname(folder);
   try {
-    fs.mkdirSync(folder);
+    fs.mkdirSync(folder, FOLDER_MODE);
   } catch (error) {
     if (error.code === "EEXIST" && fs.statSync(folder).isDirectory()) return;
     if (error.code !== "ENOENT" || fs.existsSync(above)) throw error;
     makeFolder(fs, path, above);
-    fs.mkdirSync(folder);
+    fs.mkdirSync(folder, FOLDER_MODE);
   }
   if (!syncsFolders()) return;
   // Its name should survive a power cut as what is in it does.
@@ -248,6 +252,27 @@ function makeFolder(fs, path, folder) {
   } finally {
     fs.closeSync(opened);
   }
+}
+
+/**
+ * Takes the rights of other accounts away, which an older version or a copy has given them. A folder that has other files too, or
+ * is for all as `/tmp` is, keeps its mode.
+ */
+function closeToOthers(fs, path, folder) {
+  if (process.platform === "win32") return;
+  const close = (place, mode) => {
+    try {
+      const found = fs.statSync(place).mode;
+      if ((found & 0o077) !== 0 && (found & STICKY) === 0) fs.chmodSync(place, found & mode);
+    } catch {
+      // It belongs to another account, which has shared it, or its file system has no modes.
+    }
+  };
+  const names = told(() => fs.readdirSync(folder));
+  if (!Array.isArray(names)) return; // The engine meets the same failure, and reports it.
+  const own = names.filter((name) => ENGINE_FILE.test(name) || isLock(name));
+  own.forEach((name) => close(path.join(folder, name), FILE_MODE));
+  if (own.length === names.length) close(folder, FOLDER_MODE);
 }
 
 /** LevelDB and its kin keep a file of the same name, which would be taken for damage. */

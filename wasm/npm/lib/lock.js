@@ -12,6 +12,11 @@ const PAUSE_MS = 40;
 /** Longest path of a socket that every system takes. */
 const PATH_BYTES_MAX = 103;
 
+/** @param {string} name of a file */
+export function isLock(name) {
+  return NAME.test(name.replace(/^new-/, ""));
+}
+
 /**
  * Holds a folder for this process and this store alone. Returns what lets it go, and the path of the lock if that is a file.
  * @param {string} folder

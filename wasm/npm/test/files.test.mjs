@@ -275,3 +275,29 @@ test("an iterator sees the store as it was, whatever tables are replaced, and th
   assert.ok(tables() < kept, `${kept} tables while it read, ${tables()} afterwards`);
   await store.close();
 });
+
+test("only the owner may use a store's folder and files, also those that were open to others", async () => {
+  const [folder, before] = [join(root, "private", "shop"), process.umask(0)];
+  const modeOf = (path) => fs.statSync(path).mode & 0o7777;
+  const modes = () => new Set(fs.readdirSync(folder).filter((name) => name !== "notes").map((name) => modeOf(join(folder, name))));
+  const use = async (folderMode) => {
+    const store = await open("private/shop", { memtableBytes: 4_096 });
+    for (let number = 0; number < 100; number += 1) await store.put(`key ${number}`, "value".repeat(50));
+    await store.compact();
+    assert.deepEqual([modeOf(folder), modes()], [folderMode, new Set([0o600])]);
+    await store.close();
+    // As older versions have left them.
+    for (const name of fs.readdirSync(folder)) fs.chmodSync(join(folder, name), 0o644);
+    fs.chmodSync(folder, 0o755);
+  };
+  try {
+    await use(0o700);
+    assert.equal(modeOf(join(root, "private")), 0o700);
+    await use(0o700);
+    fs.writeFileSync(join(folder, "notes"), "", { mode: 0o644 });
+    await use(0o755);
+    assert.equal(modeOf(join(folder, "notes")), 0o644);
+  } finally {
+    process.umask(before);
+  }
+});
