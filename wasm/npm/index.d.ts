@@ -83,7 +83,7 @@ export type ValueEncoding = "bytes" | "utf8" | "json";
 export interface Written {
   bytes: BytesLike;
   utf8: string;
-  /** What `JSON.stringify` takes, but not a value that is itself a `Blob`, `Map`, `Set` or `ArrayBuffer` without `toJSON`. */
+  /** What `JSON.stringify` takes, but nothing that it would lose, such as a `Map`, a `Set` or `NaN`, at any depth. */
   json: unknown;
 }
 export interface Told {
@@ -203,6 +203,7 @@ export interface Sublevel<K extends KeyEncoding = "bytes", V extends ValueEncodi
   /** All of it or nothing; so are `putMany` and `clear`. */
   batch(operations: readonly BatchOperation<Written[K], Written[V]>[], options?: SignalOptions): Promise<void>;
   putMany(entries: Iterable<readonly [Written[K], Written[V]]>, options?: StorePutOptions): Promise<void>;
+  /** Refuses a bound that is present and `undefined`. Without bounds it deletes all keys. */
   clear(options?: RangeOptions<Written[K]>): Promise<void>;
   /** Changes from now on, by whoever has the store open, once they are done. More than 10,000 unread ones become a `reset`. */
   watch(options?: RangeOptions<Written[K]>): AsyncIterableIterator<Change<Told[K], Told[V]>>;

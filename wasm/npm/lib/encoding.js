@@ -1,26 +1,8 @@
 import { keyBytes, valueBytes } from "./check.js";
 import { invalid } from "./errors.js";
+import { checkJson } from "./json.js";
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-
-/** JSON would write `{}` for these. They are known by their tags, which objects of other frames have too. */
-const NOT_JSON = new Map([
-  ["Blob", 'store `new Uint8Array(await blob.arrayBuffer())` with encoding "bytes"'],
-  ["File", 'store `new Uint8Array(await file.arrayBuffer())` with encoding "bytes"'],
-  ["ArrayBuffer", 'store `new Uint8Array(buffer)` with encoding "bytes"'],
-  ["Map", "store `[...map]` or `Object.fromEntries(map)`"],
-  ["Set", "store `[...set]`"],
-]);
-
-/**
- * Refuses a value whose whole content JSON would drop.
- * @param {any} value
- */
-export function checkJson(value, name = "the value") {
-  const type = value?.[Symbol.toStringTag];
-  if (!NOT_JSON.has(type) || typeof value.toJSON === "function") return;
-  throw invalid(`${name} is of type ${type}, whose content JSON cannot hold: ${NOT_JSON.get(type)}`);
-}
 
 /**
  * How keys and values are written and told. Bytes are told as they are; text is taken for its UTF-8 everywhere.
@@ -37,7 +19,6 @@ const ENCODINGS = {
   },
   json: {
     encode(value, name) {
-      checkJson(value, name);
       let text;
       try {
         text = JSON.stringify(value);
@@ -45,6 +26,7 @@ const ENCODINGS = {
         throw invalid(`JSON cannot have the value: ${cause?.message ?? cause}`);
       }
       if (text === undefined) throw invalid(`JSON has nothing for ${typeof value}`);
+      checkJson(value, name);
       return text;
     },
     decode(bytes) {

@@ -1,15 +1,17 @@
 import { AbstractIterator, AbstractKeyIterator, AbstractLevel, AbstractSnapshot, AbstractSublevel, AbstractValueIterator } from "abstract-level";
-import { checkJson } from "./encoding.js";
 import { invalid } from "./errors.js";
-import { compare } from "./range.js";
+import { checkJson } from "./json.js";
+import { checkClearing, compare } from "./range.js";
 import { Store } from "./store.js";
 
 const MANIFEST = { encodings: { view: true }, has: true, explicitSnapshots: true };
+const LEVEL_BOUNDS = ["gte", "gt", "lt", "lte"];
+const CLEAR_OPTIONS = ["limit", "reverse", "snapshot", "keyEncoding", "valueEncoding", "sync", "signal"];
 /** Under this name a snapshot keeps that of the store, as a promise. */
 const STATE = Symbol("state");
 
 /** A store with the face of `abstract-level`, for what is built on that. */
-export class KvorumLevel extends checkingJson(AbstractLevel) {
+export class KvorumLevel extends checking(AbstractLevel) {
   #name;
   /** @type {Store | null} */
   #store = null;
@@ -52,7 +54,7 @@ export class KvorumLevel extends checkingJson(AbstractLevel) {
   }
   async _clear(options) {
     const { limit, reverse, snapshot } = options;
-    const bounds = boundsOf(options);
+    const bounds = Object.fromEntries(Object.entries(boundsOf(options)).filter(([, key]) => key !== undefined));
     if (limit === -1 && snapshot == null) return this.#store.clear(bounds);
     const keys = (await this.#reader(snapshot)).keys({ ...bounds, reverse, ...(limit !== -1 && { limit }) });
     for (let some; (some = await keys.take(Infinity)).length > 0; ) await this.#store.batch(some.map((key) => ({ type: "del", key })));
@@ -79,11 +81,15 @@ export class KvorumLevel extends checkingJson(AbstractLevel) {
   }
 }
 
-const Sublevel = checkingJson(AbstractSublevel);
+const Sublevel = checking(AbstractSublevel);
 
-/** `abstract-level` encodes values itself. This makes its `json` refuse what that of a `Store` refuses. */
-function checkingJson(Base) {
+/** `abstract-level` encodes values and bounds itself. This makes its `json` and its `clear` refuse what those of a `Store` refuse. */
+function checking(Base) {
   return class extends Base {
+    async clear(options) {
+      if (options !== undefined) checkClearOptions(options);
+      return super.clear(options);
+    }
     // The interface's test suite requires that keys and values share their encodings.
     keyEncoding(name) {
       return checked(super.keyEncoding(name));
@@ -97,20 +103,44 @@ function checkingJson(Base) {
   };
 }
 
+/** `abstract-level` would take an `undefined` bound for the key "undefined", and pass over all else that it does not understand. */
+function checkClearOptions(options) {
+  if (typeof options !== "object" || options === null) throw invalid("the options of `clear` must be an object; `clear()` deletes all keys");
+  checkClearing(options);
+  // The interface lets plugins add options, so those are refused only where all keys would go.
+  const isBounded = LEVEL_BOUNDS.some((name) => name in options);
+  const unknown = Object.keys(options).find((name) => name === "prefix" || !(isBounded || CLEAR_OPTIONS.includes(name)));
+  if (unknown !== undefined) throw invalid(`\`${unknown}\` is no bound of \`clear\`; there are ${LEVEL_BOUNDS.join(", ")}`);
+  if ("limit" in options && !Number.isInteger(options.limit) && options.limit !== Infinity) {
+    throw invalid(`\`limit\` is ${String(options.limit)}, so \`clear\` has deleted nothing: give a whole number, or leave \`limit\` out`);
+  }
+}
+
 const checkedEncodings = new WeakMap();
 
 function checked(encoding) {
   if (!checkedEncodings.has(encoding)) {
     const encode = (value) => {
       const encoded = encoding.encode(value);
-      // A custom encoding of the same name may write more than `{}`.
-      if (encoded?.length === "{}".length) checkJson(value);
+      checkJson(value);
       return encoded;
     };
-    const made = encoding.commonName === "json" ? Object.assign(Object.create(encoding), { encode }) : encoding;
+    const made = isPlainJson(encoding) ? Object.assign(Object.create(encoding), { encode }) : encoding;
     checkedEncodings.set(encoding, made).set(made, made);
   }
   return checkedEncodings.get(encoding);
+}
+
+/** A custom encoding of the same name may hold more than JSON does. */
+function isPlainJson(encoding) {
+  if (encoding.commonName !== "json") return false;
+  const lossy = [new Map([[1, 2]]), new Set([1]), /a/, NaN];
+  try {
+    const encoded = encoding.encode(lossy);
+    return (typeof encoded === "string" ? encoded : new TextDecoder().decode(encoded)) === JSON.stringify(lossy);
+  } catch {
+    return false;
+  }
 }
 
 class Snapshot extends AbstractSnapshot {

@@ -19,6 +19,24 @@ export function boundsOf(given, toKey = keyBytes) {
   return prefix === undefined ? range : within(range, prefix);
 }
 
+/**
+ * Refuses the range of a `clear` that would delete more than it seems to say. A read may leave a bound open with `undefined`.
+ * @param {Record<string, any>} options
+ */
+export function checkClearing(options) {
+  const named = BOUNDS.filter((name) => name in options);
+  const missing = named.find((name) => options[name] == null);
+  if (missing !== undefined) {
+    throw invalid(`\`${missing}\` is ${options[missing]}, so \`clear\` has deleted nothing: give a key, or leave \`${missing}\` out`);
+  }
+  const prototype = Object.getPrototypeOf(options);
+  const isPlain = prototype === null || Object.getPrototypeOf(prototype) === null;
+  const own = Object.keys(options);
+  if (named.some((name) => !own.includes(name)) || (!isPlain && named.length === 0)) {
+    throw invalid("the range of `clear` must be a plain object that has its bounds itself; `clear()` deletes all keys");
+  }
+}
+
 /** The part of a range whose keys begin with `prefix`. */
 export function within({ from, to }, prefix) {
   const end = endOfPrefix(prefix);

@@ -1,7 +1,7 @@
 import { choice, integer, optionsOf } from "./check.js";
 import { changesIn } from "./changes.js";
 import { invalid } from "./errors.js";
-import { BOUNDS } from "./range.js";
+import { BOUNDS, checkClearing } from "./range.js";
 import { Reader, VIEW, abortable, below, boundsIn, keyOf } from "./reader.js";
 import { update } from "./update.js";
 
@@ -42,6 +42,7 @@ export class Sublevel extends Reader {
   }
   async clear(options) {
     const { signal, ...given } = optionsOf(options, "the options of `clear`", [...BOUNDS, "signal"]);
+    checkClearing(options ?? {});
     await write(this[VIEW], [{ type: "clear", ...boundsIn(this[VIEW], given) }], signal);
   }
   watch(options) {

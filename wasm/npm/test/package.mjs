@@ -41,6 +41,7 @@ const FILES = [
   "lib/failures.js",
   "lib/folder.js",
   "lib/freezing.js",
+  "lib/json.js",
   "lib/leader.js",
   "lib/level.js",
   "lib/link.js",
