@@ -96,3 +96,12 @@ pub struct DroppedAt {
     /// The dropped steps of all those journals.
     pub steps: u64,
 }
+
+/// The answer to `POST /users?with_default`.
+#[derive(Serialize, Deserialize)]
+pub struct RestoredUsers {
+    /// The users that the cluster had already, which keep their rules.
+    pub kept: Vec<String>,
+    /// The `Authorization` header with which the restore goes on, if it has replaced its own user.
+    pub authorization: Option<String>,
+}

@@ -118,6 +118,8 @@ impl Client {
             options.password_file.as_ref().or(options.password.as_ref()).map(|password| &password.0[..]);
         let password = (password.is_some() || options.user != DEFAULT)
             .then(|| basic_header(&options.user, password.unwrap_or_default()));
+        let given = options.authorization.as_ref().map(|header| String::from_utf8_lossy(&header.0).into());
+        let password = given.or(password);
         Client { agent: config.build().into(), password, base, keyspace: String::new() }
     }
     /// The node's address without a password that may be in it.

@@ -174,6 +174,7 @@ impl Cluster {
             user: DEFAULT.into(),
             password_file: None,
             password: None,
+            authorization: None,
         };
         let running: Vec<&Node> = self.nodes.iter().filter(|node| node.is_running()).collect();
         let are_all_running = running.len() == self.nodes.len();

@@ -40,6 +40,9 @@ pub struct AdminOptions {
     /// The value of `KVORUM_PASSWORD`, which has no flag.
     #[arg(skip = password_variable().ok().flatten())]
     pub password: Option<Password>,
+    /// The `Authorization` header that a node has given this command, in place of its user and password.
+    #[arg(skip)]
+    pub authorization: Option<Password>,
 }
 
 impl AdminOptions {

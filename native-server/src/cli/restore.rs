@@ -8,8 +8,10 @@ use super::libraries::{self, Codes};
 use super::loading::{Loader, Target, has_keys};
 use super::options::{AdminOptions, KeysOptions};
 use crate::api::backup::{Backup, Contents, local_folder};
+use crate::api::reports::RestoredUsers;
 use crate::api::status::Status;
 use crate::server::{Failure, restore, shard_count};
+use crate::shared::access::{DEFAULT, Password, Users};
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use kvorum_core::ring::{CacheLimits, Keyspace};
@@ -68,18 +70,27 @@ fn into_cluster(options: &RestoreOptions) -> Result<String, Failure> {
         check_cluster(&backup, admin, options.overwrite).map_err(refused)?;
     // A running cluster cannot be marked as unfinished, so not even a pipe is written before it is checked.
     let manifest = backup.spool().and_then(|()| backup.check()).map_err(refused)?;
+    // The users come first, so that no key is ever open to more clients than it was.
+    let (users_note, authorization) = add_users(&backup, admin).map_err(refused)?;
+    let is_closed = authorization.is_some();
+    let authorization = authorization.filter(|_| admin.user == DEFAULT).map(|header| Password(header.into()));
+    let admin = &AdminOptions { authorization, ..admin.clone() };
     let decide = |paths: &[String]| {
         paths
             .iter()
             .try_for_each(|path| Witnesses::of(admin, "")?.wait_until_settled(path).map_err(String::from))
     };
-    decide(&creations).map_err(refused)?;
     // The limits come after the keys, because a cache may have been above its size.
-    let written = write_keys(&backup, admin).and_then(|()| decide(&limits));
-    // The users come last, because they may take this command's rights away.
-    let notes = written.and_then(|()| Ok(add_libraries(&backup, options)? + &add_users(&backup, admin)?));
+    let written = decide(&creations).and_then(|()| write_keys(&backup, admin)).and_then(|()| decide(&limits));
+    let notes = written.and_then(|()| Ok(add_libraries(&backup, admin, options.overwrite)? + &users_note));
+    let login = match is_closed {
+        true => ". It has the backup's user `default` now, so log in as an administrator of the backup",
+        false => "",
+    };
     let notes = notes.map_err(|why| Failure {
-        message: format!("{why}\nThe cluster holds only a part of the backup: fix the cause, and run this again with --overwrite"),
+        message: format!(
+            "{why}\nThe cluster holds only a part of the backup: fix the cause, and run this again with --overwrite{login}"
+        ),
         status: PARTLY,
     })?;
     let unset = unset_settings(&backup, admin)
@@ -236,38 +247,43 @@ fn write_keys(backup: &Backup, admin: &AdminOptions) -> Result<(), String> {
 }
 
 /// Loads the function libraries, and names those that the cluster keeps.
-fn add_libraries(backup: &Backup, options: &RestoreOptions) -> Result<String, String> {
+fn add_libraries(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Result<String, String> {
     let all = &backup.topology.libraries;
     let mut codes: Codes =
         all.all().iter().map(|it| (it.name.escape_ascii().to_string(), it.code().clone())).collect();
     let mut kept = Vec::new();
-    if !codes.is_empty() && !options.overwrite {
-        let known = libraries::list(&options.admin)?;
+    if !codes.is_empty() && !overwrites {
+        let known = libraries::list(admin)?;
         let is_other = |name: &String, code: &mut _| known.get(name).is_some_and(|known| known != code);
         kept.extend(codes.extract_if(.., is_other).map(|(name, _)| name));
     }
-    libraries::load(&options.admin, &codes)
-        .map_err(|why| format!("the cluster refuses function libraries:{why}"))?;
+    libraries::load(admin, &codes).map_err(|why| format!("the cluster refuses function libraries:{why}"))?;
     Ok(match kept.join(", ") {
         names if names.is_empty() => names,
         names => format!("\nThe cluster has other code for these function libraries, and keeps it: {names}."),
     })
 }
 
-/// Returns what the operator has to know.
-fn add_users(backup: &Backup, admin: &AdminOptions) -> Result<String, String> {
+/// Returns what the operator has to know, and a new `Authorization` header if the user `default` was replaced.
+fn add_users(backup: &Backup, admin: &AdminOptions) -> Result<(String, Option<String>), String> {
     if backup.topology.users.is_empty() {
-        return Ok(String::new());
+        return Ok((String::new(), None));
     }
-    let (client, users) =
-        (Client::new(admin), crate::shared::access::Users::without_secret(&backup.topology.users)?);
-    let kept: Vec<String> = patiently(|| client.post("/users", &users))
-        .and_then(Answer::read)
-        .map_err(|why| format!("the users were not restored: {why}"))?;
-    Ok(match kept.join(", ") {
+    let (client, users) = (Client::new(admin), Users::without_secret(&backup.topology.users)?);
+    let post = |path| patiently(|| client.post(path, &users));
+    let restored = match Users::decode(&users).is_some_and(|users| users.has_changed_default(false)) {
+        true => post("/users?with_default=true").and_then(Answer::read),
+        false => {
+            post("/users").and_then(Answer::read).map(|kept| RestoredUsers { kept, authorization: None })
+        }
+    };
+    let RestoredUsers { kept, authorization } =
+        restored.map_err(|why| format!("the cluster does not take the backup's users: {why}"))?;
+    let note = match kept.join(", ") {
         names if names.is_empty() => "\nIts users are restored.".into(),
         names => format!(
             "\nIts users are restored, except those that the cluster had already, which keep their rules: {names}."
         ),
-    })
+    };
+    Ok((note, authorization))
 }

@@ -1,6 +1,6 @@
-//! Keeps nodes out that have a certificate but no password.
+//! Keeps nodes out that can reach the peer port but have no password.
 //!
-//! The rule is in force on a member that has a password. It has two halves:
+//! The rule is in force on a member that has a password, and on all members once the user `default` is closed. It has two halves:
 //!
 //! - A [`Gate`] holds a stranger's messages back from the control plane until it has [proved](crate::shared::access::Challenge) a password.
 //! - [`censor`] keeps the topology from whoever is no member, because it holds the users' hashes and the members' secret.
@@ -68,7 +68,7 @@ impl Gate {
         {
             return Step::Drop;
         }
-        if !me.access.has_password() || !needs_proof(message, hello, view) {
+        if !me.access.guards_admission() || !needs_proof(message, hello, view) {
             return Step::Pass;
         }
         if let ControlMessage::Join(request) = message {
@@ -99,9 +99,16 @@ impl Gate {
             Some(Verdict::Wrong) => "has a wrong password",
             None => "has no password",
         };
+        let (wanted, first) = match (me.access.has_password(), challenge.salts.is_empty()) {
+            (true, _) => (format!("{}, or that of an administrator,", me.name), ""),
+            (false, false) => ("an administrator (a user that may run ACL SETUSER)".into(), ""),
+            (false, true) => {
+                ("an administrator".into(), "; none has one yet, so first run ACL SETUSER NAME >PASSWORD")
+            }
+        };
         let reason = format!(
-            "{} {fault}: give it the password of {}, or that of an administrator, in KVORUM_PASSWORD or --password-file",
-            hello.name, me.name
+            "{} {fault}: give it the password of {wanted} in KVORUM_PASSWORD or --password-file{first}",
+            hello.name
         );
         self.challenge = None;
         Step::Refuse(Refusal { reason, request: self.request.take() })
@@ -145,7 +152,7 @@ fn has_store(topology: &Topology, store: u64) -> bool {
 
 /// What of a message for an address may go to the node that answers there with `hello`.
 pub fn censor(message: ControlMessage, hello: &Hello, me: &Greeting, view: &View) -> Option<ControlMessage> {
-    if !me.access.has_password() || is_member(hello, view) {
+    if !me.access.guards_admission() || is_member(hello, view) {
         return Some(message);
     }
     // A connection keeps its hello, which has no lineage if it was made while the node joined.

@@ -90,6 +90,8 @@ struct State {
     text: Option<Vec<u8>>,
     /// With `default` as it is on this node. Empty while `text` is `None`.
     users: Users,
+    /// The cluster's `default` is off, has a password, or is no administrator.
+    is_closed: bool,
 }
 
 /// A name and a password, as a client gave them.
@@ -206,6 +208,10 @@ impl Access {
     pub fn has_password(&self) -> bool {
         self.0.source.is_some()
     }
+    /// Whether a stranger has to prove a password before it may join, or learn the topology.
+    pub fn guards_admission(&self) -> bool {
+        self.has_password() || self.state().is_closed
+    }
     fn state(&self) -> RwLockReadGuard<'_, State> {
         self.0.state.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -216,12 +222,13 @@ impl Access {
         }
         let mut users = Users::decode(text).ok_or("the users of the cluster cannot be read")?;
         users.inherit(&self.state().users);
+        let is_closed = !users.default_user(false).is_open_admin();
         if self.0.is_unlocked {
             users.by_name.remove(DEFAULT);
         }
         users.by_name.insert(DEFAULT.into(), users.default_user(self.has_password()).into());
         let mut state = self.0.state.write().unwrap_or_else(PoisonError::into_inner);
-        (state.text, state.users) = (Some(text.into()), users);
+        (state.text, state.users, state.is_closed) = (Some(text.into()), users, is_closed);
         Ok(())
     }
     /// All users, by name.
@@ -259,7 +266,7 @@ impl Access {
         let user = &fresh.user;
         let is_confirmed =
             user.is_on && (user.takes_any_password || user.takes_password_file && self.has_password());
-        (user.id == login.user.id && (!login.is_provisional || is_confirmed)).then_some(fresh)
+        if login.is_provisional { is_confirmed } else { user.id == login.user.id }.then_some(fresh)
     }
     /// Checks a password, if that needs no slow hash.
     pub fn log_in_now(&self, given: &Credentials) -> Result<Login, LoginError> {
@@ -314,7 +321,8 @@ impl Access {
         }
         self.anonymous().ok_or(error)
     }
-    fn member_header(&self) -> Option<String> {
+    /// The `Authorization` header with the members' secret, once the cluster has users.
+    pub fn member_header(&self) -> Option<String> {
         self.state().users.key.as_ref().map(|key| format!("{MEMBER_SCHEME} {key}"))
     }
     /// The `Authorization` header with which this node asks other members.

@@ -164,15 +164,9 @@ fn fills_a_running_cluster(mut folders: Folders) {
         done(&["keyspace", "shard", &sharded.id.to_string(), "--yes", "--admin", &node.url()]);
     }
     done(&["restore", folders.folder("backup").to_str().unwrap(), "--into-cluster", "--admin", &node.url()]);
-    // A user that the cluster has already keeps its rules, and the cluster its notifications and placement.
+    // The cluster keeps its notifications and placement.
     folders.held.about.events.clear();
     folders.held.about.tokens = None;
-    if folders.held.about.login.is_some() {
-        assert_eq!(
-            ask(&mut folders.held.client(&node, 0), &[b"ACL", b"SETUSER", b"default", b"off"]),
-            Reply::ok()
-        );
-    }
     folders.nodes.push(node);
     folders.check();
     folders.go_on();

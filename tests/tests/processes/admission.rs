@@ -73,6 +73,41 @@ fn a_new_node_needs_the_password_of_the_file_or_of_an_administrator() {
 }
 
 #[test]
+fn a_cluster_whose_default_user_is_closed_admits_only_with_an_administrators_password() {
+    for rules in ["off", "resetpass >of-default -@admin", "-@all +ping"] {
+        let mut cluster = Cluster::start(1, &["--partitions", "64"]);
+        let mut root = cluster[0].client();
+        play(
+            &mut root,
+            &format!(
+                "SET k v
+                 ACL SETUSER root on nopass ~* +@all
+                 ACL SETUSER shop on >of-shop ~* +@all -@admin
+                 AUTH root any
+                 ACL SETUSER default {rules}"
+            ),
+        );
+        cluster.add(&[]);
+        assert_refused(&cluster, 1, &["--unlock-default-user"], "first run ACL SETUSER NAME >PASSWORD");
+        play(&mut root, "ACL SETUSER root >of-root");
+        assert_refused(&cluster, 1, &[], "has no password: give it the password of an administrator");
+        set_password(&mut cluster[1], "of-shop");
+        assert_refused(&cluster, 1, &[], "has a wrong password");
+
+        set_password(&mut cluster[1], "of-root");
+        cluster.spawn(1);
+        cluster[1].wait_ready();
+        assert_eq!(ask(&mut logged_in(&cluster[1], "root of-root"), "GET k"), Reply::bulk("v"));
+        assert!(ask(&mut cluster[1].client(), "GET k").error().starts_with("NO"), "{rules}");
+
+        // The first node has no password, and needs none to return.
+        cluster[0].kill();
+        cluster[0].spawn(&[]);
+        cluster[0].wait_ready();
+    }
+}
+
+#[test]
 fn only_its_folder_lets_a_node_return_without_the_password() {
     let mut cluster = Cluster::empty();
     let file = add(&mut cluster, "right");

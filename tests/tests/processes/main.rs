@@ -86,6 +86,7 @@ mod ignored_flags;
 mod import;
 mod interrupted_backups;
 mod redis_files;
+mod restored_users;
 mod scheduled_backups;
 mod settings;
 

@@ -6,14 +6,17 @@
 
 use super::spread::{WAIT_MAX, confirm};
 use super::{libraries, named_clients, subscribers};
+use crate::admin::http::query::parameter;
 use crate::admin::http::response::{bad, failed};
 use crate::admin::state::Admin;
+use crate::api::reports::RestoredUsers;
 use crate::command::rights::no_member;
-use crate::command::{AdminCall, AdminCallDone, CommandError};
+use crate::command::{AdminCall, AdminCallDone, CommandError, description};
 use crate::reactor::{Caller, Mail, ShardMail};
-use crate::shared::access::{Actor, Change, User, Users, random};
+use crate::shared::access::{Actor, Change, DEFAULT, User, Users, random};
 use crate::shared::feed::Demand;
 use axum::extract::State;
+use axum::http::Uri;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
@@ -119,20 +122,52 @@ async fn set_events(admin: &Admin, classes: EventClasses) -> Result<(), CommandE
 }
 
 /// `POST /users`: makes the users of a backup, for `kvorum restore --into-cluster`. Returns the names that the cluster had already.
+///
+/// Nodes of format 5 skip `default`. So a command that relies on it says `with_default`, and gets [`RestoredUsers`].
 pub async fn add_users(
     State(admin): State<Admin>,
     Extension(actor): Extension<Actor>,
+    uri: Uri,
     text: Bytes,
 ) -> Response {
     let Some(users) = Users::decode(&text) else {
         return bad("the body is not the list of users of a backup");
     };
-    let is_kept = |user: &&Arc<User>| admin.shared.settings.access.user(user.name.as_bytes()).is_some();
-    let kept: Vec<&str> = users.iter().filter(is_kept).map(|user| user.name.as_str()).collect();
-    match change_users(&admin, &actor, &Change::Add(users.iter().cloned().collect())).await {
-        Ok(_) => Json(kept).into_response(),
-        Err(error) => failed(error),
+    let Some(own) = admin.shared.view().and_then(|view| Users::decode(&view.topology.users)) else {
+        return failed(no_member());
+    };
+    let access = &admin.shared.settings.access;
+    let has_password = access.has_password();
+    if let Some(excess) = excess_of_default(&own, &users, has_password) {
+        return bad(&format!(
+            "the user `default` was changed in this cluster, and allows more than that of the backup: {excess}. Narrow it \
+             with ACL SETUSER, or restore into a new cluster. In the backup it has these rules: {}",
+            rules_without_hashes(&users.default_user(false))
+        ));
     }
+    let names = || users.iter().map(|user| user.name.clone());
+    let kept: Vec<String> = names().filter(|name| own.keeps(name, has_password)).collect();
+    if let Err(error) = change_users(&admin, &actor, &Change::Add(users.iter().cloned().collect())).await {
+        return failed(error);
+    }
+    if parameter(&uri, "with_default").is_none_or(|value| value.is_empty()) {
+        return Json(kept).into_response();
+    }
+    // The caller is an administrator, and could read the members' secret in a backup too.
+    let authorization = access.member_header().filter(|_| !own.keeps(DEFAULT, has_password));
+    Json(RestoredUsers { kept, authorization }).into_response()
+}
+
+/// Says what the cluster's `default` allows beyond that of a backup, if a restore would keep it.
+fn excess_of_default(own: &Users, backup: &Users, has_password: bool) -> Option<String> {
+    let commands = description::all().iter().map(|command| (command.name, &command.categories[..]));
+    let own = own.keeps(DEFAULT, has_password).then(|| own.default_user(has_password))?;
+    own.excess_over(&backup.default_user(false), commands)
+}
+
+fn rules_without_hashes(user: &User) -> String {
+    let passwords = user.hashes().iter().map(|_| ">PASSWORD".into()).collect();
+    [user.flags(), passwords, user.key_rules(), user.channel_rules(), user.command_rules()].concat().join(" ")
 }
 
 /// What the log says of a change. It shows no password and no hash.

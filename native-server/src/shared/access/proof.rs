@@ -1,6 +1,6 @@
 //! How a node proves that it has a password without sending it: challenge and response, as in SCRAM (RFC 5802).
 //!
-//! The member sends a random nonce and one salt for each password that it accepts: its own file's, and those of the
+//! The member sends a random nonce and one salt for each password that it accepts: its own if it has one, and those of the
 //! administrators. For each salt the node derives the slow hash of its password, and returns an HMAC of the nonce under that key.
 //! So a recorded proof is good for no other nonce, and each guess at the password in it costs the slow hash.
 //!
@@ -56,11 +56,11 @@ impl Access {
     /// A new challenge.
     pub fn challenge(&self) -> Result<Challenge, String> {
         let fresh = random()?;
-        let own_salt = *self.keys().own_salt.get_or_insert(fresh);
+        let own_salt = self.has_password().then(|| *self.keys().own_salt.get_or_insert(fresh));
         // Begins to compute what `verify` needs.
-        self.derive_keys(&[own_salt]);
+        self.derive_keys(own_salt.as_slice());
         let of_admins = admin_keys(&self.state()).into_iter().map(|(salt, _)| salt);
-        let salts = std::iter::once(own_salt).chain(of_admins).take(SALT_COUNT_MAX).collect();
+        let salts = own_salt.into_iter().chain(of_admins).take(SALT_COUNT_MAX).collect();
         Ok(Challenge { nonce: random()?, salts })
     }
     /// Answers a challenge as far as possible without waiting; `None` if this node has no password. `parties` names both sides.
@@ -83,7 +83,7 @@ impl Access {
         };
         if challenge.salts.iter().zip(proof).any(is_right) {
             Verdict::Right
-        } else if own.is_none() || proof.len() < challenge.salts.len() {
+        } else if (own_salt.is_some() && own.is_none()) || proof.len() < challenge.salts.len() {
             Verdict::Undecided
         } else {
             Verdict::Wrong

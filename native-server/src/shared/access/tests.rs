@@ -115,6 +115,26 @@ fn the_last_rule_that_matches_a_command_decides() {
 }
 
 #[test]
+fn a_user_exceeds_another_by_any_further_right_but_not_by_another_password() {
+    let commands: [(&str, &[&str]); 2] = [("get", &["read"]), ("set", &["write"])];
+    for (own, other, excess) in [
+        ("off nopass ~* +@all", "off", None),
+        ("on", "off nopass ~* +@all", Some("it is on")),
+        ("on nopass", "on passfile", Some("it needs no password")),
+        ("on passfile", "on", None),
+        ("on ~a:*", "on %R~* %W~a:*", None),
+        ("on ~a:*", "on %R~* ~b:*", Some("it has further rights to the keys a:*")),
+        ("on &news", "on &*", None),
+        ("on &*", "on &news", Some("it may use the channels *")),
+        ("on +get", "on +@read", None),
+        ("on +@all -get", "on +@all -@write", Some("it may run set")),
+    ] {
+        let [own, other] = [own, other].map(|rules| User::parse("ann", 0, rules).unwrap());
+        assert_eq!(own.excess_over(&other, commands.into_iter()).as_deref(), excess, "{}", own.rules());
+    }
+}
+
+#[test]
 fn a_node_without_the_password_file_does_not_open_a_cluster_that_has_users() {
     let (forgetful, mut users) = (Access::default(), Users::default());
     users.apply(1, &Change::Set("ann".into(), Vec::new()), true).unwrap();

@@ -156,6 +156,40 @@ impl User {
         self.has_all_commands_and_keys() && self.channels.iter().any(|pattern| pattern == "*")
     }
 
+    /// Whether anybody may act as this user, and give itself any right.
+    pub(super) fn is_open_admin(&self) -> bool {
+        self.is_on && self.takes_any_password && self.is_admin()
+    }
+    /// Says what this user allows and `other` does not. A different password is nothing more. A pattern is
+    /// covered only by itself and by `*`. `commands` has all names, each with its categories.
+    pub fn excess_over<'a>(
+        &self,
+        other: &User,
+        mut commands: impl Iterator<Item = (&'a str, &'a [&'a str])>,
+    ) -> Option<String> {
+        let covers = |known: &String, pattern: &String| known == "*" || known == pattern;
+        let has_keys = |(wanted, pattern): &&(KeyUse, String)| {
+            let has =
+                |one| other.keys.iter().any(|(allowed, known)| allowed.covers(one) && covers(known, pattern));
+            [KeyUse::READ, KeyUse::WRITE].into_iter().all(|one| !wanted.covers(one) || has(one))
+        };
+        let has_channels = |pattern: &&String| other.channels.iter().any(|known| covers(known, pattern));
+        if !self.is_on {
+            None
+        } else if !other.is_on {
+            Some("it is on".into())
+        } else if self.takes_any_password && !other.takes_any_password {
+            Some("it needs no password".into())
+        } else if let Some((_, pattern)) = self.keys.iter().find(|keys| !has_keys(keys)) {
+            Some(format!("it has further rights to the keys {pattern}"))
+        } else if let Some(pattern) = self.channels.iter().find(|pattern| !has_channels(pattern)) {
+            Some(format!("it may use the channels {pattern}"))
+        } else {
+            let more = commands.find(|(name, of)| self.may_run(name, of) && !other.may_run(name, of));
+            more.map(|(name, _)| format!("it may run {name}"))
+        }
+    }
+
     /// `on` or `off`, and which passwords it takes beside its own.
     pub fn flags(&self) -> Vec<String> {
         let flags = [

@@ -30,7 +30,7 @@ pub enum Change {
     Set(String, Vec<Rule>),
     /// Deletes users.
     Delete(Vec<String>),
-    /// Makes those users of a backup that do not exist. `default` always exists.
+    /// Makes those users of a backup that do not exist. `default` counts as missing until it is changed.
     Add(Vec<Arc<User>>),
 }
 
@@ -57,6 +57,9 @@ impl Users {
             }
         }
         Some(users)
+    }
+    fn of(user: &User) -> Users {
+        Users { by_name: [(user.name.clone(), user.clone().into())].into(), ..Users::default() }
     }
     /// The text, unless it is too long.
     pub fn encode(&self) -> Result<Vec<u8>, String> {
@@ -90,7 +93,7 @@ impl Users {
         self.changes.contains(&id)
     }
     /// The user `default` on a node with or without a password file. A node with a file always asks for a password.
-    pub(super) fn default_user(&self, has_password: bool) -> User {
+    pub fn default_user(&self, has_password: bool) -> User {
         let mut user = match self.by_name.get(DEFAULT) {
             Some(user) => User::clone(user),
             None => User::parse(DEFAULT, 0, "on nopass ~* +@all").expect("these are rules"),
@@ -99,6 +102,16 @@ impl Users {
             (user.takes_any_password, user.takes_password_file) = (false, true);
         }
         user
+    }
+    /// Whether `default` differs from that of a new cluster, on a node with or without a password.
+    pub fn has_changed_default(&self, has_password: bool) -> bool {
+        let user = self.default_user(has_password);
+        let has_first_login = if has_password { user.takes_password_file } else { user.takes_any_password };
+        !(user.is_on && user.is_unrestricted() && user.passwords.is_empty() && has_first_login)
+    }
+    /// Whether these users have one of that name that a restore leaves alone.
+    pub fn keeps(&self, name: &str, has_password: bool) -> bool {
+        if name == DEFAULT { self.has_changed_default(has_password) } else { self.by_name.contains_key(name) }
     }
     /// Applies a change under a random id, and returns how many users it concerned. Slow if it has passwords.
     pub fn apply(&mut self, id: u64, change: &Change, has_password: bool) -> Result<usize, String> {
@@ -115,11 +128,21 @@ impl Users {
             }
             Change::Delete(names) => names.iter().filter(|name| self.by_name.remove(*name).is_some()).count(),
             Change::Add(users) => {
-                let known_count = self.by_name.len();
-                for user in users.iter().filter(|user| user.name != DEFAULT) {
-                    self.by_name.entry(user.name.clone()).or_insert_with(|| user.clone());
+                let mut count = 0;
+                for user in users {
+                    if self.keeps(&user.name, has_password) {
+                        continue;
+                    }
+                    let mut user = User::clone(user);
+                    if user.name == DEFAULT {
+                        // Clients that came in while it was open must not see what is restored.
+                        let is_closing = Users::of(&user).has_changed_default(has_password);
+                        user.id = if is_closing { id } else { self.default_user(has_password).id };
+                    }
+                    self.by_name.insert(user.name.clone(), user.into());
+                    count += 1;
                 }
-                self.by_name.len() - known_count
+                count
             }
         };
         // Redis forgets such a mistake at its next start. A cluster does not.
@@ -130,7 +153,13 @@ impl Users {
             user.is_on && has_password && user.is_admin()
         };
         if !can_manage(&self.default_user(has_password)) && !self.iter().any(|user| can_manage(user)) {
-            return Err("no user would be left that can log in and run ACL SETUSER; make one first".into());
+            let advice = match change {
+                Change::Add(_) => ", or give the nodes a password with KVORUM_PASSWORD or --password-file",
+                _ => "",
+            };
+            return Err(format!(
+                "no user would be left that can log in and run ACL SETUSER; make one first{advice}"
+            ));
         }
         if has_password {
             // From now on a node that is started without the file is closed too.
