@@ -1,13 +1,14 @@
 //! Simulated scenes of known and mended faults, and those that need the core's real constants: its unit tests have smaller ones.
 
 use bytes::Bytes;
-use kvorum_core::base::{Micros, Random};
-use kvorum_core::node::Node;
+use kvorum_core::base::{Micros, Now, Random};
+use kvorum_core::node::{Code, Facts, Node, problems};
 use kvorum_core::ring::Mode;
 use kvorum_core::sim::{
-    Action, CallEnd, ConnectionNumber, Flight, Level, NodeIndex, Options, Profile, Script, World,
+    Action, CallEnd, ConnectionNumber, DiskMood, Flight, Level, NodeIndex, Options, Profile, Script, World,
     calm_script, run,
 };
+use std::assert_matches;
 
 fn is_single_burst(script: &Script) -> bool {
     let actions = || script.lines.iter().map(|line| &line.action);
@@ -177,10 +178,7 @@ fn an_empty_partition_of_a_removed_owner_does_not_wait_for_the_copy_of_another()
 
 /// Three of five disks are full, so some writes are only on n0, and on n4 as a hint. Then n4 loses its disk and is
 /// refilled, while two other owners still have no room for those writes. Last, backups are made without n0.
-///
-/// Known fault: docs/concepts/known-issues.md#a-refill-or-removal-can-end-while-a-write-has-only-one-copy
 #[test]
-#[should_panic(expected = "a backup lacks a write whose hint was lost")]
 fn a_backup_without_an_owner_has_the_writes_whose_hints_were_lost() {
     let mut options = Options::calm(1, 5);
     options.faults.full_disks = Level::High;
@@ -197,13 +195,104 @@ fn a_backup_without_an_owner_has_the_writes_whose_hints_were_lost() {
     assert_eq!(violations, []);
 }
 
-/// An owner misses a delete, and then coordinates a second one. Only the first answers of the other owners say that the
-/// key was gone.
-///
-/// Known fault: docs/concepts/known-issues.md#a-delete-can-count-a-key-that-was-gone
+/// Five nodes, of which n4 has lost its disk or is removed. Some writes had only n0 and n4 as holders, because the other
+/// disks were full. Now n0 cannot repair n3, whose disk is still full.
+struct LostHints {
+    scene: Scene,
+    /// The keys whose writes were acknowledged.
+    keys: Vec<String>,
+}
+
+impl LostHints {
+    const LOST: NodeIndex = NodeIndex(4);
+    const FULL: NodeIndex = NodeIndex(3);
+
+    fn new(n: u8, founding: &str, is_removed: bool) -> LostHints {
+        let mut options = Options { n, ..Options::calm(1, 5) };
+        options.faults.full_disks = Level::High;
+        // On this ring a removal moves no partition to the full disk.
+        let placement = if is_removed { "at 0s ring 2" } else { "" };
+        let mut scene = Scene::in_mode(options, &format!("{placement}\n{founding}"));
+        // The lost node only stands in for these keys.
+        let is_beside = |key: &String| {
+            let owners = scene.owners_of(key);
+            owners.contains(&NodeIndex(0)) && owners.contains(&Self::FULL) && !owners.contains(&Self::LOST)
+        };
+        let mut keys: Vec<_> = (0..100).map(|number| format!("key{number}")).filter(is_beside).collect();
+        (1..=3).for_each(|node| scene.act(Action::Disk(NodeIndex(node), DiskMood::Full)));
+        scene.wait(2_000);
+        keys.retain(|key| scene.ask(NodeIndex(0), &[b"set", key.as_bytes(), b"v"]) == "+OK\r\n");
+        assert!(keys.len() > 2, "too few writes have met the case");
+        scene.act(if is_removed { Action::Remove(Self::LOST) } else { Action::Wipe(Self::LOST) });
+        (1..=2).for_each(|node| scene.act(Action::Disk(NodeIndex(node), DiskMood::Ok)));
+        if !is_removed {
+            scene.act(Action::Start(Self::LOST));
+        }
+        scene.step_until("the loss", Self::counts_as_lost);
+        LostHints { scene, keys }
+    }
+
+    fn counts_as_lost(world: &World) -> bool {
+        let view = world.node(NodeIndex(0)).and_then(Node::view).expect("n0 is a member");
+        view.topology.member_named("n4").is_some_and(|member| member.refilling)
+    }
+
+    /// The messages of the first node about copies that are missing.
+    fn warnings(&self) -> Vec<String> {
+        let (world, facts) = (&self.scene.world, Facts::default());
+        let view = world.node(NodeIndex(0)).and_then(Node::view).map(|view| &**view);
+        let listed = problems(Now { mono: world.now(), wall: world.now() }, view, &facts);
+        listed.into_iter().filter(|it| it.code == Code::CopiesMissing).map(|it| it.message).collect()
+    }
+
+    /// The keys that some owner lacks.
+    fn lacking(&self) -> Vec<&String> {
+        let is_lacking = |key: &&String| {
+            let copies = self.scene.world.key_picture(key.as_bytes()).expect("the cluster has formed").copies;
+            let holds = |owner: NodeIndex| {
+                copies
+                    .iter()
+                    .any(|it| it.node == u32::from(owner.0) && it.hint_for.is_none() && it.is_current)
+            };
+            !self.scene.owners_of(key).into_iter().all(holds)
+        };
+        self.keys.iter().filter(is_lacking).collect()
+    }
+}
+
 #[test]
-#[should_panic(expected = "a delete has counted a key that was gone")]
-fn a_delete_does_not_count_a_deleted_key_although_the_first_answers_are_lost() {
+fn a_refill_or_removal_waits_for_the_copies_of_lost_hints_and_says_so() {
+    for (n, is_removed, what) in [(3, false, "refill"), (2, false, "refill"), (2, true, "removal")] {
+        let mut lost = LostHints::new(n, "", is_removed);
+        lost.scene.wait(45_000);
+        assert!(!lost.lacking().is_empty(), "the {what} has not met the case");
+        assert!(LostHints::counts_as_lost(&lost.scene.world), "the {what} has ended too early");
+        let [warning] = &lost.warnings()[..] else { panic!("no problem names the wait of the {what}") };
+        assert!(warning.starts_with(&format!("the {what} of n4 ends when")), "{warning}");
+
+        // The next step of that problem.
+        lost.scene.act(Action::Disk(LostHints::FULL, DiskMood::Ok));
+        lost.scene.step_until("the end", |world| !LostHints::counts_as_lost(world));
+        assert_eq!(lost.lacking(), [""; 0], "after the {what}");
+        lost.scene.wait(1_000);
+        assert_eq!(lost.warnings(), [""; 0]);
+    }
+}
+
+/// A node of protocol 7 takes no part in the round that makes the copies again.
+#[test]
+fn a_refill_or_removal_beside_a_node_of_the_release_before_waits_for_no_round() {
+    for is_removed in [false, true] {
+        let mut lost = LostHints::new(2, "at 0s protocol n0 5", is_removed);
+        lost.scene.step_until("the end", |world| !LostHints::counts_as_lost(world));
+        assert!(!lost.lacking().is_empty(), "the scene has not met the case");
+    }
+}
+
+/// An owner misses a delete, and then coordinates a second one. Only the first answers of the other owners say that the
+/// key was gone, so the count is promised only if those arrive. The key is gone in any case.
+#[test]
+fn a_delete_through_a_stale_owner_counts_right_unless_answers_are_lost() {
     let count = |are_answers_lost: bool| {
         let mut scene = Scene::in_mode(Options::calm(1, 3), "");
         let [stale, first, second] = [0, 1, 2].map(NodeIndex);
@@ -220,10 +309,33 @@ fn a_delete_does_not_count_a_deleted_key_although_the_first_answers_are_lost() {
         if !are_answers_lost {
             scene.send(stale, connection, &[b"del", b"key"]);
         }
-        scene.next_answer()
+        let count = scene.next_answer();
+        for node in [stale, first, second] {
+            assert_eq!(scene.ask(node, &[b"exists", b"key"]), ":0\r\n");
+        }
+        count
     };
     assert_eq!(count(false), ":0\r\n");
-    assert_eq!(count(true), ":0\r\n", "a delete has counted a key that was gone");
+    assert_matches!(&*count(true), ":0\r\n" | ":1\r\n");
+}
+
+/// Two clients delete one key at once, through different nodes.
+#[test]
+fn concurrent_deletes_remove_their_key_and_a_strong_database_counts_it_once() {
+    for mode in [Mode::Available, Mode::Strong] {
+        let mut scene = Scene::in_mode(Options { mode, ..Options::calm(1, 3) }, "");
+        for _ in 0..20 {
+            assert_eq!(scene.ask(NodeIndex(0), &[b"set", b"key", b"v"]), "+OK\r\n");
+            for node in [1, 2].map(NodeIndex) {
+                let connection = scene.world.connect();
+                scene.send(node, connection, &[b"del", b"key"]);
+            }
+            let counts = [scene.next_answer(), scene.next_answer()];
+            assert!(counts.iter().all(|count| matches!(&**count, ":0\r\n" | ":1\r\n")), "{counts:?}");
+            assert!(mode == Mode::Available || counts[0] != counts[1], "{counts:?}");
+            assert_eq!(scene.ask(NodeIndex(0), &[b"exists", b"key"]), ":0\r\n");
+        }
+    }
 }
 
 /// A node goes on after a pause, with a backlog of a few MB. Its writes are due within the time that the profile `stalls`

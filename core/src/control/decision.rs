@@ -16,6 +16,7 @@ use super::planning::evolution::{self, Requests};
 use super::planning::inheritance::Inheritance;
 use super::planning::learners::Learners;
 use super::planning::newcomers::explain_call_off;
+use super::planning::recopy;
 use super::planning::reports::{Reports, Subject};
 use super::planning::schedule::Schedule;
 
@@ -28,7 +29,7 @@ use crate::message::{Ballot, ControlMessage, Expected, Header, Introduction, Joi
 use crate::quorum::Electorate;
 use crate::register::{Answer, Proposal, Step};
 use crate::ring::{
-    Conflict, ConflictKind, Folder, Member, PartitionState, Report, Topology, Transition, fence,
+    Conflict, ConflictKind, Folder, Goal, Member, PartitionState, Report, Topology, Transition, fence,
 };
 use alloc::{boxed::Box, format, string::String, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -295,7 +296,7 @@ impl Control {
     }
 
     /// Adds the departures that no operator asks for: of members that are down for long, and this node's own
-    /// refill. Has the shards compare their data where such a departure needs that.
+    /// refill. Has the shards compare their data where such a departure needs that, or the end of a refill or removal.
     fn add_refills(&mut self, departures: &mut Vec<Departure>) {
         let Some(current @ Current { topology, me, .. }) = &self.current else { return };
         departures.extend(self.away_timer.departures());
@@ -309,13 +310,15 @@ impl Control {
             && (refill.is_under_way(topology)
                 || refill.obstacle(topology, |id| self.detector.is_down(id)).is_none());
         let member = departures.iter().find(is_possible).map(|it| it.member).or(may_refill.then_some(*me));
-        let candidate = |member| Candidate {
-            member,
-            incarnation: self.detector.suspicions().incarnation_of(member),
-            epoch: topology.epoch,
+        let lost = recopy::due(topology, &self.reports, |id| self.detector.is_down(id));
+        let goal = match lost.filter(|_| self.first_live().next() == Some(*me)) {
+            Some(lost) => Some((Goal::Recopy(lost), 0)),
+            None => member.map(|id| (Goal::DoWithout(id), self.detector.suspicions().incarnation_of(id))),
         };
-        self.away.follow(member.map(candidate));
-        if (self.refill.wants_repair() || self.away.redundant() == Some(*me))
+        let candidate =
+            goal.map(|(goal, incarnation)| Candidate { goal, incarnation, epoch: topology.epoch });
+        self.away.follow(self.now, candidate);
+        if (self.refill.wants_repair() || self.away.reached() == Some(Goal::DoWithout(*me)))
             && self.refill.wait(self.now, current, |id| self.detector.is_down(id)).is_none()
         {
             departures.push(refill);
@@ -357,7 +360,7 @@ impl Control {
             dead_newcomers: self.joins.dead(),
             caught_up: &self.learners.caught_up(now),
             long_down: &self.detector.suspicions().down_for(now, GIVEN_UP_AFTER),
-            redundant: self.away.redundant(),
+            compared: self.away.reached(),
             inheritance: self.inheritance.as_ref(),
             put_back: &self.put_back.requested(now),
             misled: &self.misled.requested(now),
@@ -397,7 +400,7 @@ impl Control {
                 || !requests.settings.is_empty()
                 || requests.sharding.iter().any(|it| !matches!(it.transition, Transition::Resume(_)))
                 || requests.room.is_some()
-                || requests.redundant.is_some()
+                || requests.compared.is_some()
                 || requests.departures.iter().any(|departure| departure.how == Leave::Refill)
                 || requests.inheritance.is_some()
                 || !requests.forked.is_empty();
@@ -408,7 +411,7 @@ impl Control {
             )
         });
         let Some((amount, may_change, is_own)) = judged else { return };
-        if may_change || self.away.comparison().is_some() {
+        if may_change || self.away.comparison(now).is_some() {
             // Requests end when they are not repeated, and what is in the way of a successor may end at any
             // time.
             self.schedule.look_again_by(now + Micros::from_millis(500));
@@ -661,7 +664,7 @@ impl Control {
             self.out.notice(match () {
                 () if is_away => Notice::WasAway,
                 () if is_void && before.is_none() => Notice::RefillGoesOn,
-                () if is_void && self.away.redundant() == Some(me) => Notice::RefilledForRoom,
+                () if is_void && self.away.reached() == Some(Goal::DoWithout(me)) => Notice::RefilledForRoom,
                 () if is_void => Notice::DataDamaged,
                 () => Notice::StoreLost,
             });

@@ -807,7 +807,7 @@ impl Control {
             emptied: self.admission.emptied(now, &current.topology),
             unreached: self.admission.unreached(now),
             behind: self.detector.suspicions().before(self.arrivals.overdue()),
-            comparison: self.away.comparison(),
+            comparison: self.away.comparison(now),
             refill: self.refill.status(now, current, |id| self.detector.is_down(id)),
             lagging: self.lagging(current),
             slot_map: self.view.as_ref().and_then(|view| view.slot_map.clone()),

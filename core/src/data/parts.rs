@@ -131,7 +131,7 @@ impl Parts {
             Scan(_) | ScanPage { .. } | Count { .. } | CountAnswer { .. } => {
                 self.scans.on_message(cx, head, message)
             }
-            Round { .. } | RepairRound { .. } | RoundDone { .. } => {
+            Round { .. } | RepairRound { .. } | RecopyRound { .. } | RoundDone { .. } => {
                 self.gc.handle(cx, &mut self.repair, &mut self.journals, head, message)
             }
             _ => self.repair.on_message(cx, head, message),

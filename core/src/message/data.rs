@@ -345,7 +345,9 @@ pub enum DataMessage {
     /// The same for a round that collects nothing, and has the steps `Home` and `Agree` only. It leaves out a member that is
     /// down and is to be marked away.
     RepairRound { op: OpId, epoch: Epoch, step: RoundStep, without: MemberId },
-    /// To either. `life` is another number after each start of the speaker.
+    /// The same for a round that makes the copies again which a refilled or removed member has lost. Protocol 8.
+    RecopyRound { op: OpId, epoch: Epoch, step: RoundStep, lost: MemberId },
+    /// To any of these. `life` is another number after each start of the speaker.
     RoundDone { op: OpId, step: RoundStep, life: u64 },
     /// What do your trees say? Answered by [`DataMessage::SumsTold`].
     SumsAsked { op: OpId, epoch: Epoch, of: SumsOf },
@@ -383,6 +385,7 @@ impl DataMessage {
             DataMessage::HintsKept { .. } => 32,
             DataMessage::Round { .. } => 33,
             DataMessage::RepairRound { .. } => 47,
+            DataMessage::RecopyRound { .. } => 63,
             DataMessage::RoundDone { .. } => 34,
             DataMessage::SumsAsked { .. } => 35,
             DataMessage::SumsTold { .. } => 36,
@@ -410,6 +413,7 @@ impl DataMessage {
             | DataMessage::HintsKept { op, .. }
             | DataMessage::Round { op, .. }
             | DataMessage::RepairRound { op, .. }
+            | DataMessage::RecopyRound { op, .. }
             | DataMessage::RoundDone { op, .. }
             | DataMessage::SumsAsked { op, .. }
             | DataMessage::SumsTold { op, .. } => *op,

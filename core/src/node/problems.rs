@@ -99,6 +99,8 @@ pub enum Code {
     PartitionsOutgrown,
     /// The copy of a single keyspace has stopped before its switch.
     ShardingStopped,
+    /// A refill or a removal has been waiting for a while until all writes have their copies again.
+    CopiesMissing,
 }
 
 impl Code {
@@ -276,6 +278,7 @@ pub fn problems(now: Now, view: Option<&View>, facts: &Facts) -> Vec<Problem> {
             list.0.extend(room::unstored_value(facts));
             list.0.extend(copies::unsendable_key(view, facts));
             list.0.extend(copies::too_few_members(view));
+            list.0.extend(copies::missing(view));
             list.0.extend(partitions::outgrown(view, facts));
             list.0.extend(sharding::stopped(view));
             list.of_clocks(now, view, &facts.name);

@@ -34,6 +34,8 @@ pub enum Remedy {
     KeepOthersRunning,
     /// Wait for a merge or a refill that is under way.
     Wait,
+    /// Mend what keeps the members from repairing each other.
+    ClearWayForRepair,
     /// Start the members that do not answer, or remove them.
     StartOrRemoveAll,
     /// Start this member, or remove it.
@@ -151,6 +153,11 @@ impl fmt::Display for Remedy {
                 write!(f, "keep all other members running: they refill it once the cluster has a quorum")
             }
             Remedy::Wait => write!(f, "wait: `kvorum status` shows the progress"),
+            Remedy::ClearWayForRepair => write!(
+                f,
+                "start or remove the members that are down, and mend the disks and links that `kvorum status` lists; \
+                 if it lists none, wait"
+            ),
             Remedy::StartOrRemoveAll => write!(
                 f,
                 "start these nodes, or run `kvorum node remove NAME` for each that is gone for good"

@@ -57,13 +57,24 @@ impl ConflictKind {
     }
 }
 
-/// A request of the control plane that all members but one deliver their hints and compare their data.
+/// A request of the control plane that the members deliver their hints and compare their data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Comparison {
-    /// The member that is down.
-    pub without: MemberId,
+    /// What it is for.
+    pub goal: Goal,
     /// Names the request: the result of an earlier one does not count.
     pub number: u64,
+    /// It has taken so long that something may be in its way.
+    pub is_slow: bool,
+}
+
+/// What a [`Comparison`] is to establish.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Goal {
+    /// The other owners have all writes of this member, whose data is about to be given up.
+    DoWithout(MemberId),
+    /// The copies that this member has lost are made again, so that its refill or removal can end.
+    Recopy(MemberId),
 }
 
 /// What a node knows about damaged data, and about a refill that it wants for itself.

@@ -30,7 +30,7 @@ pub(crate) mod fixture;
 pub use ancestry::{Ancestor, Ancestry};
 pub use claim::{Claim, ClaimReport, Claimants, Share, claim, members_served};
 pub use disk_use::{DiskSpace, DiskUse, Disks, LARGE_COUNT_MAX, ShardUse, Stop};
-pub use findings::{Comparison, Conflict, ConflictKind, Folder, RefillStatus, RefillWait};
+pub use findings::{Comparison, Conflict, ConflictKind, Folder, Goal, RefillStatus, RefillWait};
 pub use keyspace::{Durability, Keyspace, Mode};
 pub use libraries::{Function, LIBRARY_BYTES_MAX, Libraries, Library, LibraryChange, LibraryError};
 pub use member::{Former, Member, PutBack};

@@ -65,7 +65,7 @@ pub struct View {
     pub unreached: Vec<(String, String)>,
     /// Members that have failed to adopt a topology for a while, as one does whose disk is full. A move counts them as down.
     pub behind: Vec<MemberId>,
-    /// Set while this node wants a member marked away: its shards have the other owners compare their data first.
+    /// Set while a decision of this node waits for its shards to have the owners compare their data.
     pub comparison: Option<Comparison>,
     /// Whether this node's data is damaged, and what its refill waits for.
     pub refill: RefillStatus,

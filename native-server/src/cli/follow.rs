@@ -157,11 +157,8 @@ impl Witnesses {
                     return Ok(());
                 }
                 let holds_up = |code: &str| {
-                    progress.left > 0
-                        && matches!(
-                            code,
-                            "loss-not-accepted" | "disk-full" | "no-room-to-catch-up" | "move-lacks-room"
-                        )
+                    let moves = ["loss-not-accepted", "disk-full", "no-room-to-catch-up", "move-lacks-room"];
+                    code == "copies-missing" || (progress.left > 0 && moves.contains(&code))
                 };
                 waits_for = match status.problems.iter().find(|problem| holds_up(&problem.code)) {
                     Some(problem) if progress.waits_for.is_empty() => {

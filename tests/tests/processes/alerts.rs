@@ -71,6 +71,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     ("no-room-for-value", "warning", "KvorumProblem"),
     ("key-too-large", "warning", "KvorumProblem"),
     ("too-few-members", "warning", "KvorumProblem"),
+    ("copies-missing", "warning", "KvorumProblem"),
 ];
 
 /// The first scrape that contains all these texts, with the series `up` that Prometheus adds.

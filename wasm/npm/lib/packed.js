@@ -67,4 +67,5 @@ export const MESSAGE_KINDS = Object.freeze({
   315: "Chunk",
   316: "ChunkAck",
   318: "Bundle",
+  319: "RecopyRound",
 });

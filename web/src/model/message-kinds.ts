@@ -85,7 +85,8 @@ const LOOKS: ReadonlyMap<string, Look> = new Map([
   ["ScanPage", look("answer", "flight.answer")],
   ["Count", look("request", "flight.request")],
   ["CountAnswer", look("answer", "flight.answer")],
-  ...["HintsAsked", "HintsKept", "Round", "RepairRound", "RoundDone", "SumsAsked", "SumsTold", "Pressure", "Compare"].map((name) => [name, REPAIR] as const),
+  ...["HintsAsked", "HintsKept", "SumsAsked", "SumsTold", "Pressure", "Compare"].map((name) => [name, REPAIR] as const),
+  ...["Round", "RepairRound", "RecopyRound", "RoundDone"].map((name) => [name, REPAIR] as const),
 ]);
 
 /** How a message of that kind is drawn; one that this page does not know yet is a small ring. */

@@ -5,18 +5,21 @@
 //! (`data/gc/rounds.rs`). The result counts while the topology stays the same and the member stays down.
 //!
 //! A node whose disk has no room for a copy has the same done without itself, before it asks to be refilled and again
-//! before it erases its data.
+//! before it erases its data. The end of a refill or a removal waits for a comparison too (`recopy.rs`).
 
-use crate::base::{Epoch, MemberId, Micros, ShardIndex};
-use crate::ring::Comparison;
+use crate::base::{Epoch, Micros, ShardIndex};
+use crate::ring::{Comparison, Goal};
 
 /// A shard's word that it awaits a refill counts for so long.
 const WISH_HEARD_FOR: Micros = Micros::from_millis(500);
+/// A comparison that takes longer is called slow.
+const SLOW_AFTER: Micros = Micros::from_secs(5);
 
-/// The member that is to be marked away or refilled, and what would make a comparison void.
+/// What a comparison is for, and what would make it void.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Candidate {
-    pub member: MemberId,
+    pub goal: Goal,
+    /// That of the goal's member, if it is to be left out.
     pub incarnation: u64,
     pub epoch: Epoch,
 }
@@ -26,6 +29,7 @@ pub(crate) struct Candidate {
 pub(crate) struct AwayCheck {
     candidate: Option<Candidate>,
     number: u64,
+    began: Micros,
     /// A bit for each group of partitions that has been compared.
     compared: u16,
     /// The epoch in which a shard of this node last awaited a refill, and when.
@@ -36,9 +40,9 @@ const _: () = assert!(ShardIndex::COUNT_MAX as u32 == u16::BITS, "a bit for each
 
 impl AwayCheck {
     /// This is the candidate now. Another one than before needs a comparison of its own.
-    pub fn follow(&mut self, candidate: Option<Candidate>) {
+    pub fn follow(&mut self, now: Micros, candidate: Option<Candidate>) {
         if self.candidate != candidate {
-            *self = AwayCheck { candidate, number: self.number + 1, compared: 0, ..*self };
+            *self = AwayCheck { candidate, number: self.number + 1, began: now, compared: 0, ..*self };
         }
     }
 
@@ -52,8 +56,9 @@ impl AwayCheck {
     }
 
     /// What the shards are asked for.
-    pub fn comparison(&self) -> Option<Comparison> {
-        self.candidate.map(|candidate| Comparison { without: candidate.member, number: self.number })
+    pub fn comparison(&self, now: Micros) -> Option<Comparison> {
+        let (number, is_slow) = (self.number, now.since(self.began) >= SLOW_AFTER);
+        self.candidate.map(|Candidate { goal, .. }| Comparison { goal, number, is_slow })
     }
     /// A shard has finished a group.
     pub fn on_compared(&mut self, number: u64, group: u8) {
@@ -61,8 +66,8 @@ impl AwayCheck {
             self.compared |= 1 << (group % ShardIndex::COUNT_MAX);
         }
     }
-    /// The member whose writes are all on the other owners.
-    pub fn redundant(&self) -> Option<MemberId> {
-        self.candidate.filter(|_| self.compared == u16::MAX).map(|candidate| candidate.member)
+    /// What the comparison has established, once all groups are finished.
+    pub fn reached(&self) -> Option<Goal> {
+        self.candidate.filter(|_| self.compared == u16::MAX).map(|candidate| candidate.goal)
     }
 }

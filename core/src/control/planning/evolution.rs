@@ -20,6 +20,7 @@ use super::keyspaces::KeyspaceRequest;
 use super::learners;
 use super::moves::{former_copies, reclaim};
 use super::newcomers::call_off;
+use super::recopy;
 use super::reports::{Reports, Subject};
 use super::safeguards;
 use super::setting::Setting;
@@ -28,7 +29,7 @@ use super::users::UsersRequest;
 use super::waiting::{self, RoomRequest, Wish};
 use crate::base::{Bug, Epoch, MemberId, Order, PartitionId, Sabotage};
 use crate::message::JoinRequest;
-use crate::ring::{Former, Member, PartitionState, ShardingRequest, Topology, fence};
+use crate::ring::{Former, Goal, Member, PartitionState, ShardingRequest, Topology, fence};
 use alloc::vec::Vec;
 
 /// Most members of a cluster.
@@ -62,8 +63,8 @@ pub(crate) struct Requests<'a> {
     pub dead_newcomers: &'a [MemberId],
     /// Learners that have caught up.
     pub caught_up: &'a [MemberId],
-    /// A member that is down, and whose writes are all on the other owners.
-    pub redundant: Option<MemberId>,
+    /// What the shards have established by comparing the owners in this epoch.
+    pub compared: Option<Goal>,
     /// Members that run on old copies of their folders, each with the start in which it found that out.
     pub put_back: &'a [(MemberId, u64)],
     /// The members that have worked with those.
@@ -96,9 +97,6 @@ pub(crate) fn partitions(topology: &Topology) -> impl Iterator<Item = (Partition
 }
 
 impl Requests<'_> {
-    pub(super) fn is_ready(&self, id: PartitionId, state: &PartitionState, member: MemberId) -> bool {
-        state.ready.contains(&member) || self.reports.has(Subject::Transferred(id), member, state.since)
-    }
     /// Whether every owner to be has merged the partition.
     fn can_settle(&self, topology: &Topology, id: PartitionId, state: &PartitionState) -> bool {
         let mut new = state.next.iter().filter(|member| state.is_to_merge(**member));
@@ -106,7 +104,7 @@ impl Requests<'_> {
             && !topology.is_learning
             && !topology.is_merging(id)
             && !self.keeps_owners(topology, id, state)
-            && new.all(|member| self.is_ready(id, state, *member))
+            && new.all(|member| self.reports.is_ready(id, state, *member))
     }
     /// Whether a former owner may drop the partition: it has handed over, and nobody who answers can still ask it.
     fn can_release(
@@ -123,14 +121,18 @@ impl Requests<'_> {
     }
     /// Whether a refilling member holds everything again.
     fn can_be_whole(&self, topology: &Topology, member: &Member) -> bool {
-        member.refilling && !member.leaving && !member.away && self.is_refilled(topology, member.id)
+        member.refilling
+            && !member.leaving
+            && !member.away
+            && !self.lacks_copies(topology, member.id)
+            && self.reports.is_refilled(topology, member.id)
     }
-    fn is_refilled(&self, topology: &Topology, member: MemberId) -> bool {
-        let mut held = partitions(topology).filter(|(_, state)| state.is_owned_by(member));
-        held.all(|(id, state)| {
-            self.reports.has(Subject::Refilled(id), member, state.since)
-                || (state.is_to_merge(member) && self.is_ready(id, state, member))
-        })
+    /// Whether writes may still lack the copies that a member has lost.
+    fn lacks_copies(&self, topology: &Topology, member: MemberId) -> bool {
+        recopy::is_needed(topology, member) && self.compared != Some(Goal::Recopy(member))
+    }
+    fn has_recopied(&self) -> bool {
+        matches!(self.compared, Some(Goal::Recopy(_)))
     }
     pub(super) fn is_down(&self, id: MemberId) -> bool {
         self.adopted.iter().any(|(member, epoch)| *member == id && epoch.is_none())
@@ -154,8 +156,8 @@ impl Requests<'_> {
             let is_safe = |member| loss_obstacle(topology, member, is_down).is_none();
             return is_down(departure.member) && topology.member(departure.member).is_some_and(is_safe);
         }
-        let is_compared =
-            self.redundant == Some(departure.member) || self.sabotage.is(Bug::AwayWithoutComparison);
+        let is_compared = self.compared == Some(Goal::DoWithout(departure.member))
+            || self.sabotage.is(Bug::AwayWithoutComparison);
         is_compared && departure.obstacle(topology, is_down).is_none()
     }
     /// Members that should leave: an operator asks for it, or their replacement has joined.
@@ -284,6 +286,7 @@ pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
     let is_settled =
         |member: &Member| requests.can_be_whole(topology, member) || requests.is_back(topology, member);
     if topology.members.iter().any(is_settled)
+        || requests.has_recopied()
         || requests.users.iter().any(|request| request.is_open(topology))
         || requests.settings.iter().any(|setting| setting.is_open(topology))
         || requests.has_due_safeguards(topology)
@@ -335,7 +338,7 @@ pub(crate) fn evolve(topology: &Topology, requests: &Requests<'_>) -> Option<Top
             waiting::claim_again(&mut next);
         }
     }
-    retire(&mut next);
+    retire(&mut next, |member| requests.lacks_copies(topology, member));
     learners::decide(&mut next, topology, requests);
     for setting in requests.settings.iter().filter(|setting| setting.is_open(topology)) {
         setting.apply(&mut next);
@@ -383,6 +386,12 @@ fn advance(
     requests: &Requests<'_>,
     epoch: Epoch,
 ) {
+    if requests.has_recopied() && !state.next.is_empty() {
+        // The new owners may have merged before the round had brought a write to their sources.
+        next.ready.clear();
+        next.since = epoch;
+        return;
+    }
     if requests.can_settle(topology, id, state) {
         next.owners = core::mem::take(&mut next.next);
         next.ready.clear();
@@ -396,7 +405,8 @@ fn advance(
     }
     next.releasing.retain(|member| !requests.can_release(topology, id, state, *member));
     if next.since == state.since {
-        let new = state.next.iter().filter(|m| state.is_to_merge(**m) && requests.is_ready(id, state, **m));
+        let new =
+            state.next.iter().filter(|m| state.is_to_merge(**m) && requests.reports.is_ready(id, state, **m));
         next.ready = new.copied().collect();
     }
 }
@@ -501,7 +511,8 @@ fn begin_departures(next: &mut Topology, topology: &Topology, requests: &Request
 }
 
 /// Members that leave and that no partition names any more have left. Nobody waits for one that is given up to hand over.
-fn retire(topology: &mut Topology) {
+/// But it stays while writes lack the copies that it held.
+fn retire(topology: &mut Topology, lacks_copies: impl Fn(MemberId) -> bool) {
     let given_up = topology.members.iter().filter(|member| member.is_given_up()).map(|member| member.id);
     let given_up: Vec<MemberId> = given_up.collect();
     topology.partitions.iter_mut().for_each(|state| state.releasing.retain(|id| !given_up.contains(id)));
@@ -509,7 +520,9 @@ fn retire(topology: &mut Topology) {
         let sets = |state: &PartitionState| state.is_owned_by(*id) || state.releasing.contains(id);
         topology.partitions.iter().any(sets)
     };
-    let is_gone = |member: &&Member| member.leaving && !is_held(&member.id);
+    let is_gone = |member: &&Member| {
+        member.leaving && !is_held(&member.id) && !(member.refilling && lacks_copies(member.id))
+    };
     let gone: Vec<Member> = topology.members.iter().filter(is_gone).cloned().collect();
     topology.members.retain(|member| gone.iter().all(|other| other.id != member.id));
     topology.former.extend(gone.into_iter().map(|Member { id, store, peer, .. }| Former { id, store, peer }));
@@ -557,7 +570,7 @@ mod tests {
                 long_down,
                 dead_newcomers: &[],
                 caught_up: &[],
-                redundant: None,
+                compared: None,
                 inheritance: None,
                 put_back: &[],
                 misled: &[],

@@ -5,6 +5,7 @@
 //! - `departure` says who may leave, and `away` whether the others can do without a member's data.
 //!   `forecast` says how full their disks would be.
 //! - `refill` says when a member's data is given up without an operator: after `--away-max`, or after damage.
+//!   `recopy` says which refills and removals wait until each write has its copies again.
 //! - `assignment`, `keyspaces`, `setting` and `users` are requests of operators, which `repeated` keeps.
 //! - `sharding` takes a single keyspace through the stages of its sharding.
 //! - `reports` keeps what shards say, and `protocol_gate` whether all members speak the newest protocol.
@@ -29,6 +30,7 @@ pub mod learners;
 pub mod moves;
 pub mod newcomers;
 pub mod protocol_gate;
+pub mod recopy;
 pub mod refill;
 pub mod repeated;
 pub mod reports;

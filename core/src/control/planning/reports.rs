@@ -3,7 +3,7 @@
 
 use crate::base::BTreeMap;
 use crate::base::{Epoch, MemberId, Micros, PartitionId};
-use crate::ring::{Report, Topology};
+use crate::ring::{PartitionState, Report, Topology};
 use alloc::vec::Vec;
 
 /// Between two rounds of telling the same reports to those who may propose.
@@ -62,7 +62,19 @@ impl Reports {
     pub fn has(&self, subject: Subject, member: MemberId, epoch: Epoch) -> bool {
         self.gathered.get(&(subject, member)) == Some(&epoch)
     }
-    /// Whether this node has.
+    /// Whether `member`, an owner to be, has merged a partition.
+    pub fn is_ready(&self, id: PartitionId, state: &PartitionState, member: MemberId) -> bool {
+        state.ready.contains(&member) || self.has(Subject::Transferred(id), member, state.since)
+    }
+    /// Whether a refilling member has merged all its partitions.
+    pub fn is_refilled(&self, topology: &Topology, member: MemberId) -> bool {
+        let states = (0..).map(PartitionId).zip(&topology.partitions);
+        states.filter(|(_, state)| state.is_owned_by(member)).all(|(id, state)| {
+            self.has(Subject::Refilled(id), member, state.since)
+                || (state.is_to_merge(member) && self.is_ready(id, state, member))
+        })
+    }
+    /// Whether this node has said so.
     pub fn has_own(&self, subject: Subject, epoch: Epoch) -> bool {
         self.own.get(&subject) == Some(&epoch)
     }

@@ -52,7 +52,7 @@ impl Requests<'_> {
         !topology.is_at_risk(id)
             && !awaits_refill(topology, state)
             && owners.all(|owner| {
-                self.is_ready(id, state, *owner)
+                self.reports.is_ready(id, state, *owner)
                     || self.reports.has(Subject::Refilled(id), *owner, state.since)
             })
     }

@@ -3,13 +3,13 @@
 
 use crate::base::trace::records;
 use crate::base::{BTreeMap, BTreeSet};
-use crate::base::{Epoch, Kept, MemberId, Micros, Now, PartitionId, Random, Reader, Sabotage};
+use crate::base::{Epoch, Kept, MemberId, Micros, Now, PartitionId, Random, Reader, Sabotage, ShardIndex};
 use crate::control::{
     Birth, Config, Control, Departure, Destination, Greeted, Input, KeyspaceRequest, Leave, Notice, Output,
     SLOT_TOPOLOGY, Start,
 };
 use crate::message::{ControlMessage, Protocols, Word};
-use crate::ring::{Durability, Liveness, Mode, Report, Topology, View};
+use crate::ring::{Comparison, Durability, Goal, Liveness, Mode, Report, Topology, View};
 use crate::sim::{ControlChecker, Violation};
 use crate::version::Resolve;
 use alloc::collections::VecDeque;
@@ -40,6 +40,7 @@ enum Event {
     Persisted { node: usize, life: u64 },
     Report { node: usize, life: u64, report: Report },
     CaughtUp { node: usize, life: u64, epoch: Epoch },
+    Recopied { node: usize, life: u64, number: u64 },
     Link { node: usize, other: usize, up: bool },
 }
 
@@ -438,6 +439,12 @@ impl World {
                     self.push(self.now + Micros(100 * MS), Event::CaughtUp { node: index, life, epoch });
                 }
             }
+            Event::Recopied { node: index, life, number } => {
+                if self.nodes[index].life == life && self.nodes[index].control.is_some() {
+                    (0..ShardIndex::COUNT_MAX)
+                        .for_each(|group| self.feed(index, Input::Compared { number, group }));
+                }
+            }
             Event::Link { node, other, up } => {
                 let is_up = self.nodes[other].control.is_some();
                 if up && !self.connects(node, other) {
@@ -513,6 +520,10 @@ impl World {
                 for report in awaited(&view) {
                     let at = self.now + Micros(self.random.below(self.transfer.0 + 1));
                     self.push(at, Event::Report { node: index, life, report });
+                }
+                if let Some(Comparison { goal: Goal::Recopy(_), number, is_slow: false }) = view.comparison {
+                    let at = self.now + Micros(self.random.below(self.transfer.0 + 1));
+                    self.push(at, Event::Recopied { node: index, life, number });
                 }
                 if view.topology.is_learning && view.topology.is_receiving(view.me) {
                     let at = self.now + Micros(self.random.below(self.transfer.0 + 1));

@@ -20,7 +20,7 @@ use super::repair::Repair;
 use super::store::{PageResult, ReadResult, Stretch};
 use crate::base::{Bug, Micros};
 use crate::message::DataMessage;
-use crate::ring::CLOCK_TOLERANCE_MS;
+use crate::ring::{CLOCK_TOLERANCE_MS, Goal};
 use crate::version::Hlc;
 use bytes::Bytes;
 use census::Census;
@@ -66,7 +66,10 @@ impl Gc {
         let (epoch, step, purpose) = match message {
             DataMessage::Round { epoch, step, through, .. } => (epoch, step, Purpose::Collect { through }),
             DataMessage::RepairRound { epoch, step, without, .. } => {
-                (epoch, step, Purpose::Repair { without })
+                (epoch, step, Purpose::Compare(Goal::DoWithout(without)))
+            }
+            DataMessage::RecopyRound { epoch, step, lost, .. } => {
+                (epoch, step, Purpose::Compare(Goal::Recopy(lost)))
             }
             DataMessage::RoundDone { step, life, .. } => {
                 return self.rounds.on_step_done(cx, head, step, life);

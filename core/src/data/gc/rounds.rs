@@ -26,6 +26,10 @@
 //! owners of journals catch up with each other too, for trees do not cover those. Afterwards the other owners have all of that
 //! member's writes, and it can be marked away (`control/planning/away.rs`). A node that is to be refilled leads
 //! such rounds without itself.
+//!
+//! A *recopy round* has the same two steps, and ends a refill or a removal (`control/planning/recopy.rs`). It leaves out
+//! the members that are refilling, but the one that it is for gets the writes too. It waits neither for moves nor for
+//! journals, because those may be waiting for that member. It is not given up while its epoch lasts.
 
 use crate::base::{Bug, Epoch, MemberId, Members, Micros, PartitionId, ShardIndex, VecMap};
 use crate::data::context::{Context, Envelope};
@@ -35,7 +39,7 @@ use crate::data::pending::{Continuations, PartId, Token};
 use crate::data::repair::AntiEntropy;
 use crate::data::store::{Until, group_of, partitions_of};
 use crate::message::{DataMessage, OpId, RoundStep};
-use crate::ring::{Folder, Member};
+use crate::ring::{Folder, Goal, Member};
 use crate::version::Hlc;
 
 /// A member that has not said that it is done is asked again after this.
@@ -52,16 +56,31 @@ const BEHIND_MS_MIN: u64 = 2_000;
 pub enum Purpose {
     /// To remove what was dead by that time.
     Collect { through: Hlc },
-    /// To bring all writes to all owners but one, which is down or about to erase its data.
-    Repair { without: MemberId },
+    /// To bring all writes to the owners, as the control plane has asked.
+    Compare(Goal),
 }
 
 impl Purpose {
-    fn without(self) -> Option<MemberId> {
+    fn goal(self) -> Option<Goal> {
         match self {
             Purpose::Collect { .. } => None,
-            Purpose::Repair { without } => Some(without),
+            Purpose::Compare(goal) => Some(goal),
         }
+    }
+    fn is_recopy(self) -> bool {
+        matches!(self, Purpose::Compare(Goal::Recopy(_)))
+    }
+    /// Whether a member does the steps, and must have got its hints.
+    fn includes(self, member: &Member) -> bool {
+        match self {
+            Purpose::Collect { .. } => !member.away,
+            Purpose::Compare(Goal::DoWithout(without)) => !member.away && member.id != without,
+            Purpose::Compare(Goal::Recopy(_)) => !member.refilling,
+        }
+    }
+    /// Whether an owner has to get all writes.
+    fn reaches(self, owner: &Member) -> bool {
+        self.includes(owner) || (self == Purpose::Compare(Goal::Recopy(owner.id)) && !owner.leaving)
     }
 }
 
@@ -96,13 +115,13 @@ impl Round {
         let op = cx.op_id();
         let is_awaited = |member: &&Member| {
             let is_skipped = cx.has_bug(Bug::AbsentMemberSkipped) && !cx.view().is_usable(member.id);
-            !member.away && Some(member.id) != purpose.without() && !is_skipped
+            purpose.includes(member) && !is_skipped
         };
         Round {
             op,
             epoch: cx.epoch(),
             purpose,
-            step: if purpose.without().is_some() { RoundStep::Home } else { RoundStep::Promise },
+            step: if purpose.goal().is_some() { RoundStep::Home } else { RoundStep::Promise },
             began: cx.now().mono,
             asked: cx.now().mono,
             awaited: cx.view().topology.members.iter().filter(is_awaited).map(|member| member.id).collect(),
@@ -116,7 +135,10 @@ impl Round {
         for member in &self.awaited {
             let message = match purpose {
                 Purpose::Collect { through } => DataMessage::Round { op, epoch, step, through },
-                Purpose::Repair { without } => DataMessage::RepairRound { op, epoch, step, without },
+                Purpose::Compare(Goal::DoWithout(without)) => {
+                    DataMessage::RepairRound { op, epoch, step, without }
+                }
+                Purpose::Compare(Goal::Recopy(lost)) => DataMessage::RecopyRound { op, epoch, step, lost },
             };
             cx.send(*member, PartitionId(u16::from(group)), message);
         }
@@ -142,9 +164,11 @@ impl Rounds {
             self.compared = (comparison.number, 0);
             self.led.clear();
         }
-        let (now, without) = (cx.now().mono, view.comparison.map(|comparison| comparison.without));
-        let is_complete =
-            cx.has_bug(Bug::AbsentMemberSkipped) || view.missing().all(|member| Some(member.id) == without);
+        let (now, goal) = (cx.now().mono, view.comparison.map(|comparison| comparison.goal));
+        let is_recopy = matches!(goal, Some(Goal::Recopy(_)));
+        let is_complete = is_recopy
+            || cx.has_bug(Bug::AbsentMemberSkipped)
+            || view.missing().all(|member| goal == Some(Goal::DoWithout(member.id)));
         let through = cx
             .config()
             .collect_after
@@ -152,16 +176,16 @@ impl Rounds {
         for group in cx.groups() {
             if let Some(round) = self.led.get_mut(&group) {
                 let is_valid = round.epoch == cx.epoch()
-                    && round.purpose.without() == without
+                    && round.purpose.goal() == goal
                     && has_reached(cx, round.purpose);
-                if !is_complete || !is_valid || now.since(round.began) > ROUND_TIMEOUT {
+                if !is_complete || !is_valid || (!is_recopy && now.since(round.began) > ROUND_TIMEOUT) {
                     self.led.remove(&group);
                 } else if now.since(round.asked) >= ASK_EVERY {
                     round.ask(cx, group);
                 }
-            } else if is_complete && now >= self.next[usize::from(group)] {
-                let purpose = match (without, through) {
-                    (Some(without), _) if self.compared.1 & 1 << group == 0 => Purpose::Repair { without },
+            } else if is_recopy || is_complete && now >= self.next[usize::from(group)] {
+                let purpose = match (goal, through) {
+                    (Some(goal), _) if self.compared.1 & 1 << group == 0 => Purpose::Compare(goal),
                     (None, Some(through))
                         if owned(cx, group).any(|it| cx.store.trees().is_due(it, through)) =>
                     {
@@ -169,7 +193,7 @@ impl Rounds {
                     }
                     _ => continue,
                 };
-                if is_settled(cx, group) {
+                if is_recopy || is_settled(cx, group) {
                     let mut round = Round::begin(cx, purpose);
                     round.ask(cx, group);
                     self.led.insert(group, round);
@@ -197,9 +221,12 @@ impl Rounds {
         round.step = match step {
             RoundStep::Promise => RoundStep::Home,
             RoundStep::Home => RoundStep::Agree,
-            RoundStep::Agree if round.purpose.without().is_some() => {
+            RoundStep::Agree if round.purpose.goal().is_some() => {
                 let void = cx.view().topology.member(cx.me()).map_or(Epoch(0), |me| me.void);
-                if round.purpose.without() == Some(cx.me()) && cx.status.is_void && round.epoch >= void {
+                if round.purpose.goal() == Some(Goal::DoWithout(cx.me()))
+                    && cx.status.is_void
+                    && round.epoch >= void
+                {
                     cx.status.redundant_groups |= 1 << group;
                 }
                 self.led.remove(&group);
@@ -229,9 +256,9 @@ impl Rounds {
         let (pause, through) = match (purpose, cx.config().collect_after) {
             (Purpose::Collect { through }, Some(pause)) => (pause, through),
             (Purpose::Collect { .. }, None) => return,
-            (Purpose::Repair { .. }, _) => (REPAIR_PAUSE, Hlc(0)),
+            (Purpose::Compare(_), _) => (REPAIR_PAUSE, Hlc(0)),
         };
-        if cx.is_refilling() || !is_settled(cx, group) || !has_reached(cx, purpose) {
+        if cx.is_refilling() || !(purpose.is_recopy() || is_settled(cx, group)) || !has_reached(cx, purpose) {
             return;
         }
         if from != cx.me() && self.led.contains_key(&group) {
@@ -250,12 +277,17 @@ impl Rounds {
                 cx.store.change_repaired(group, |repaired| repaired.promise(group, through)).is_ok()
             }
             RoundStep::Home => {
-                let without = purpose.without().filter(|_| !cx.has_bug(Bug::AwayWithoutJournals));
-                without.is_none_or(|without| journals.are_replicated(cx, head, without))
-                    && is_home(cx, group, purpose.without())
+                let are_journals_home = match purpose.goal() {
+                    Some(Goal::DoWithout(without)) if !cx.has_bug(Bug::AwayWithoutJournals) => {
+                        journals.are_replicated(cx, head, without)
+                    }
+                    _ => true,
+                };
+                are_journals_home && is_home(cx, group, purpose)
             }
             RoundStep::Agree => {
-                cx.has_bug(Bug::RoundWithoutComparison) || anti_entropy.agrees(cx, head, purpose.without())
+                cx.has_bug(Bug::RoundWithoutComparison)
+                    || anti_entropy.agrees(cx, head, &|owner| purpose.reaches(owner))
             }
             RoundStep::Know => {
                 cx.store.change_repaired(group, |repaired| repaired.know(group, through)).is_ok()
@@ -312,9 +344,10 @@ fn owned(cx: &Context, group: u8) -> impl Iterator<Item = PartitionId> {
 }
 
 /// Whether this node holds nothing of a group but the live data of its own partitions.
-fn is_home(cx: &Context, group: u8, without: Option<MemberId>) -> bool {
-    let has_hints =
-        cx.store.hints().counts().any(|(target, of, _)| group_of(of) == group && Some(target) != without);
+fn is_home(cx: &Context, group: u8, purpose: Purpose) -> bool {
+    // Hints for a member that is away, or has left, go to the other owners.
+    let is_due = |target| cx.view().topology.member(target).is_none_or(|it| it.away || purpose.includes(it));
+    let has_hints = cx.store.hints().counts().any(|(target, of, _)| group_of(of) == group && is_due(target));
     let has_leftovers =
         partitions_of(&cx.view().topology, group).any(|(partition, _)| match cx.owns(partition) {
             // Owners of which one has removed more than the other would send each other all of that.
@@ -322,5 +355,5 @@ fn is_home(cx: &Context, group: u8, without: Option<MemberId>) -> bool {
             // Should a partition come back to this node, so would its old values.
             false => !cx.store.rebuild().is_read(partition) || cx.store.trees().holds(partition),
         });
-    (!has_hints || cx.has_bug(Bug::HintsOverlooked)) && !has_leftovers
+    (!has_hints || cx.has_bug(Bug::HintsOverlooked)) && (!has_leftovers || purpose.is_recopy())
 }

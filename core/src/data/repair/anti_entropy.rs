@@ -22,6 +22,7 @@ use crate::data::store::{
 use crate::data::timers::{is_large, transfer_time};
 use crate::data::transport::Room;
 use crate::message::{DataMessage, OpId, Reason, RefusedWhy, RoundStep, SumsOf, Write, WriteAnswer};
+use crate::ring::Member;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -115,8 +116,8 @@ impl AntiEntropy {
         }
     }
     /// Whether all other owners have what this node had when `round` first asked. Begins a descent if need be, which reports to
-    /// the leader when it ends. The round may leave out a member.
-    pub fn agrees(&mut self, cx: &mut Context, round: Envelope, without: Option<MemberId>) -> bool {
+    /// the leader when it ends. Only the owners count that the round `reaches`.
+    pub fn agrees(&mut self, cx: &mut Context, round: Envelope, reaches: &dyn Fn(&Member) -> bool) -> bool {
         let (group, wanted) = (group_of(round.partition), Some((round.op, round.from)));
         if let Some(descent) = self.descents.values().find(|it| it.group == group && it.round == wanted) {
             return descent.awaited == 0;
@@ -126,7 +127,7 @@ impl AntiEntropy {
         let mut peers: Members = partitions_of(&view.topology, group)
             .filter(|(_, state)| state.owners.contains(&view.me))
             .flat_map(|(_, state)| state.owners.iter().copied())
-            .filter(|owner| *owner != view.me && Some(*owner) != without && !view.topology.is_away(*owner))
+            .filter(|owner| *owner != view.me && view.topology.member(*owner).is_some_and(reaches))
             .filter(|owner| !cx.has_bug(Bug::AbsentMemberSkipped) || view.is_usable(*owner))
             .collect();
         peers.order();
@@ -241,7 +242,9 @@ impl AntiEntropy {
     pub fn on_sums_asked(&mut self, cx: &mut Context, head: Envelope, epoch: Epoch, of: SumsOf) {
         let Envelope { from, partition, op } = head;
         cx.saw_epoch(from, epoch);
-        let is_level = epoch == cx.epoch() && !cx.is_refilling();
+        // A node that is refilling is asked only by the round that ends its refill.
+        let is_filled = !cx.is_refilling() || (!cx.status.is_void && cx.status.filling.is_empty());
+        let is_level = epoch == cx.epoch() && is_filled;
         let is_of_group = matches!(of, SumsOf::RootsUnless(_));
         let sums = match cells_of(partition, of) {
             _ if !is_level || !(is_of_group || is_comparable(cx, partition)) => None,
@@ -303,6 +306,7 @@ impl Descent {
                 SumsOf::Branches(keyspace) if self.round.is_none() => {
                     // Garbage that the peer has removed already would be a difference.
                     let is_due = is_comparable(cx, below.partition)
+                        && cx.partition(below.partition).next.is_empty()
                         && !cx.has_garbage(below.partition)
                         && (keyspace == KeyspaceId(0) || !cx.has_bug(Bug::OnlyFirstKeyspaceCompared))
                         && cx.store.begin_comparison(below.partition, keyspace, cx.now().mono);
@@ -335,9 +339,9 @@ impl Descent {
     }
 }
 
-/// Whether this node has all of a partition in its trees, and the partition does not move.
+/// Whether this node has all of a partition in its trees.
 fn is_comparable(cx: &Context, partition: PartitionId) -> bool {
-    cx.owns(partition) && cx.partition(partition).next.is_empty() && cx.store.rebuild().is_complete(partition)
+    cx.partition(partition).owners.contains(&cx.me()) && cx.store.rebuild().is_complete(partition)
 }
 
 /// The partitions of a group that both nodes own.

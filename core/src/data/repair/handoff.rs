@@ -160,7 +160,8 @@ impl Handoff {
             Members::from(if is_owner { core::slice::from_ref(&target) } else { &state.owners });
         // Who gains the partition may have been filled from the target before this.
         awaiting.extend_from_slice_copy(&state.next);
-        awaiting.retain(|owner| !is_away(owner));
+        // A removed owner never answers, and the move that replaces it may wait for a refill that waits for this hint.
+        awaiting.retain(|id| cx.view().topology.member(*id).is_some_and(|it| !it.away && !it.is_given_up()));
         awaiting.order();
         awaiting.dedup();
         let is_large = is_large(&cell);

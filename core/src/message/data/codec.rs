@@ -177,10 +177,11 @@ impl DataMessage {
                 w.u8(*step as u8);
                 w.u64(through.0);
             }
-            DataMessage::RepairRound { op, epoch, step, without } => {
+            DataMessage::RepairRound { op, epoch, step, without: member }
+            | DataMessage::RecopyRound { op, epoch, step, lost: member } => {
                 head(&mut w, *op, *epoch);
                 w.u8(*step as u8);
-                w.u16(without.0);
+                w.u16(member.0);
             }
             DataMessage::RoundDone { op, step, life } => {
                 w.u64(*op);
@@ -353,6 +354,10 @@ impl DataMessage {
             47 => {
                 let (op, epoch) = read_head(r)?;
                 DataMessage::RepairRound { op, epoch, step: read_step(r)?, without: MemberId(r.u16()?) }
+            }
+            63 => {
+                let (op, epoch) = read_head(r)?;
+                DataMessage::RecopyRound { op, epoch, step: read_step(r)?, lost: MemberId(r.u16()?) }
             }
             BUNDLE => DataMessage::Bundle(read_parts(r)?),
             49 => DataMessage::Pressure { steps: r.u8()? },

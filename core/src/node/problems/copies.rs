@@ -4,7 +4,7 @@ use super::{Code, Facts, Problem, Severity, listed};
 use crate::base::{MemberId, Order};
 use crate::data::LargeCell;
 use crate::node::remedy::Remedy;
-use crate::ring::{View, zones};
+use crate::ring::{Comparison, Goal, View, zones};
 use alloc::{format, vec::Vec};
 
 /// Partitions that are spread over fewer zones than there are. This node knows its own zone before the others do.
@@ -43,6 +43,21 @@ pub(super) fn too_few_members(view: &View) -> Option<Problem> {
     let had = usize::from(view.topology.former_copies);
     let message = format!("too few members are left for {had} copies of each key: it has only {staying}");
     (staying < had).then(|| Problem::new(Code::TooFewMembers, Severity::Warning, message, Remedy::AddNode))
+}
+
+/// The round that ends a refill or a removal is slow. Only its leader knows that.
+pub(super) fn missing(view: &View) -> Option<Problem> {
+    let Some(Comparison { goal: Goal::Recopy(lost), is_slow: true, .. }) = view.comparison else {
+        return None;
+    };
+    let member = view.topology.member(lost)?;
+    let message = format!(
+        "the {} of {} ends when all other members have delivered their hints and compared their data: until then \
+         some writes may have only one copy",
+        if member.leaving { "removal" } else { "refill" },
+        member.name,
+    );
+    Some(Problem::new(Code::CopiesMissing, Severity::Warning, message, Remedy::ClearWayForRepair))
 }
 
 /// Only the log names the key, because users who may see the status need not be allowed to see keys.

@@ -83,6 +83,7 @@ impl World {
             Remedy::StartOrRemoveAll
             | Remedy::StartOrMergeWithout(_)
             | Remedy::StartOrLowerQuorum(_)
+            | Remedy::ClearWayForRepair
             | Remedy::KeepOthersRunning => _ = self.start_members(&view),
             Remedy::ShardAgainOrCancel(id) => {
                 let request = ShardingRequest { keyspace: KeyspaceId(*id), transition: Transition::Begin };

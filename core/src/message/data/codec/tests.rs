@@ -84,6 +84,7 @@ fn samples() -> Vec<DataMessage> {
         DataMessage::WriteAnswer { op, answer: WriteAnswer::Refused(RefusedWhy::Past) },
         DataMessage::Round { op, epoch, step: RoundStep::Know, through: Hlc(5) },
         DataMessage::RepairRound { op, epoch, step: RoundStep::Agree, without: MemberId(3) },
+        DataMessage::RecopyRound { op, epoch, step: RoundStep::Home, lost: MemberId(4) },
         DataMessage::RoundDone { op, step: RoundStep::Free, life: 8 },
         DataMessage::SumsAsked { op, epoch, of: SumsOf::RootsUnless(1 << 100) },
         DataMessage::SumsAsked { op, epoch, of: SumsOf::Range(KeyspaceId(1), 7, u32::MAX) },
