@@ -279,6 +279,20 @@ fn a_refill_or_removal_waits_for_the_copies_of_lost_hints_and_says_so() {
     }
 }
 
+/// Once the drained node has left, the cluster has no fallbacks, and so no round would end the removal.
+#[test]
+fn a_removal_ends_although_the_cluster_shrinks_to_its_number_of_copies_meanwhile() {
+    for seed in 1..=4 {
+        let mut scene = Scene::in_mode(Options::calm(seed, 4), "");
+        scene.act(Action::Drain(NodeIndex(2)));
+        scene.wait(seed * 50);
+        scene.act(Action::Remove(NodeIndex(3)));
+        scene.step_until("two members", |world| {
+            world.node(NodeIndex(0)).and_then(Node::view).is_some_and(|it| it.topology.members.len() == 2)
+        });
+    }
+}
+
 /// A node of protocol 7 takes no part in the round that makes the copies again.
 #[test]
 fn a_refill_or_removal_beside_a_node_of_the_release_before_waits_for_no_round() {

@@ -131,6 +131,12 @@ impl Requests<'_> {
     fn lacks_copies(&self, topology: &Topology, member: MemberId) -> bool {
         recopy::is_needed(topology, member) && self.compared != Some(Goal::Recopy(member))
     }
+    /// Whether nothing keeps a removed member any more. It may have waited for a round that is no longer needed.
+    fn can_retire(&self, topology: &Topology, member: &Member) -> bool {
+        member.is_given_up()
+            && !self.lacks_copies(topology, member.id)
+            && !topology.partitions.iter().any(|state| state.is_owned_by(member.id))
+    }
     fn has_recopied(&self) -> bool {
         matches!(self.compared, Some(Goal::Recopy(_)))
     }
@@ -286,7 +292,7 @@ pub(crate) fn amount(topology: &Topology, requests: &Requests<'_>) -> Amount {
     let is_settled =
         |member: &Member| requests.can_be_whole(topology, member) || requests.is_back(topology, member);
     if topology.members.iter().any(is_settled)
-        || requests.has_recopied()
+        || topology.members.iter().any(|member| requests.can_retire(topology, member))
         || requests.users.iter().any(|request| request.is_open(topology))
         || requests.settings.iter().any(|setting| setting.is_open(topology))
         || requests.has_due_safeguards(topology)
