@@ -23,6 +23,9 @@ pub struct Page {
     /// The last id that a stream has given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_id: Option<String>,
+    /// Of a list, at `/elements`: a text that changes whenever the list does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     /// Where the next page begins; `None` after the last one.
     pub cursor: Option<String>,
     /// The elements of this page.
@@ -91,7 +94,12 @@ pub fn described(kind: Kind) -> &'static str {
 
 /// The request for a page.
 pub fn page_op(key: &[u8], cursor: &[u8], count: u32) -> Op {
-    Op::call(Call::of(".page", &[key, cursor, count.to_string().as_bytes()]))
+    Op::call(page_call(key, cursor, count))
+}
+
+/// The call in that request.
+pub fn page_call(key: &[u8], cursor: &[u8], count: u32) -> Call {
+    Call::of(".page", &[key, cursor, count.to_string().as_bytes()])
 }
 
 /// Reads the reply to [`page_op`].
@@ -133,6 +141,7 @@ fn page_of<'a>(items: &mut impl Iterator<Item = Item<'a>>) -> Option<Page> {
         length,
         expires_at_ms: Some(expires_at_ms).filter(|expires_at_ms| *expires_at_ms > 0),
         last_id: (kind == Kind::Stream).then(|| String::from_utf8_lossy(last_id).into_owned()),
+        version: None,
         cursor: if let Item::Bulk(next) = items.next()? { Some(to_hex(next)) } else { None },
         elements,
         groups,

@@ -6,6 +6,10 @@ use serde::{Deserialize, Serialize};
 
 /// The body of the 404 for a key that does not exist. An unknown route has another.
 pub const NO_SUCH_KEY: &str = "no such key\n";
+/// The code of an entry that `/bulk?keep=true` has not written, because its key exists.
+pub const EXISTS: &str = "EXISTS";
+/// In an answer of `/scan`: the indexes of the entries whose keys have further values, with commas between them.
+pub const SIBLINGS_HEADER: &str = "x-kvorum-siblings";
 /// Longest body of a batch.
 pub const BULK_BYTES_MAX: usize = 64 << 20;
 
@@ -136,7 +140,7 @@ pub struct BulkReply {
 pub struct BulkFailure {
     /// Its index in the batch.
     pub index: u64,
-    /// One of the words of `Refusal::CODES`.
+    /// One of the words of `Refusal::CODES`, or [`EXISTS`].
     pub code: String,
     /// The reason.
     pub message: String,

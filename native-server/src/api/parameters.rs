@@ -49,7 +49,12 @@ const RELEASED: &[Row] = &[
 ];
 
 /// The parameters that are newer than format 5.
-const ADDED: &[Row] = &[("/users", &["with_default"])];
+const ADDED: &[Row] = &[
+    ("/bulk", &["keep"]),
+    ("/elements", &["whole"]),
+    ("/elements/*", &["whole"]),
+    ("/users", &["with_default"]),
+];
 
 /// Returns the parameters that this build takes in a request. `target` is a path, perhaps with a query.
 pub fn known(method: &str, target: &str) -> Vec<&'static str> {

@@ -7,7 +7,7 @@ use crate::admin::http::login::permit_elements;
 use crate::admin::http::query::{Checked, Within};
 use crate::admin::http::response::{bad, problem};
 use crate::admin::state::Admin;
-use crate::api::collection::{Found, Part, found_in, page_op, runs_of};
+use crate::api::collection::{Found, Page, Part, found_in, page_call, runs_of};
 use crate::api::elements::Elements;
 use crate::api::entry::Entry;
 use crate::api::percent::percent_decode;
@@ -17,15 +17,19 @@ use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use bytes::Bytes;
-use kvorum_core::base::{KeyspaceId, from_hex};
-use kvorum_core::data::Op;
+use kvorum_core::base::{KeyspaceId, from_hex, to_hex};
+use kvorum_core::data::{Op, Reply};
 use kvorum_core::ring::Mode;
-use kvorum_core::value::{CHUNK_BYTES, Call, Kind, is_group_row, is_oversized};
+use kvorum_core::value::{
+    self, CHUNK_BYTES, Call, Command, Item, Kind, Transaction, is_group_row, is_oversized,
+};
 use serde::Deserialize;
 
 /// Elements of a page, unless a request says otherwise, and at most. The core also ends a page at about 256 KiB.
 pub const COUNT_DEFAULT: u32 = 1_024;
 const COUNT_MAX: u32 = 4_096;
+/// The largest answer that has a whole list.
+const WHOLE_BYTES_MAX: u32 = 24 << 20;
 /// An imported string is stored without its zeros if it has so many bytes, and at most a quarter of its runs have others.
 const SPARSE_BYTES_MIN: usize = 64 << 10;
 
@@ -90,6 +94,9 @@ pub struct PageQuery {
     cursor: String,
     #[serde(default)]
     count: u32,
+    /// A list comes in one page, or is refused for its size.
+    #[serde(default)]
+    whole: bool,
 }
 
 /// `GET /elements/{key}`.
@@ -130,9 +137,20 @@ async fn answer(
     }
     let count = if query.count == 0 { COUNT_DEFAULT } else { query.count.min(COUNT_MAX) };
     let mut room = Room::new(admin);
-    let reply = read_one(admin, keyspace, page_op(key, &cursor, count), &mut room).await;
+    let second =
+        if query.whole { Call::of("lrange", &[key, b"0", b"-1"]) } else { Call::of(".version", &[key]) };
+    let mut both =
+        Transaction::of([page_call(key, &cursor, count), second].map(|call| Command::Call(call.into())));
+    if query.whole {
+        both.answer_bytes_max = WHOLE_BYTES_MAX;
+    }
+    let mut reply = read_one(admin, keyspace, Op::Run(both.into()), &mut room).await;
+    let second = if let Reply::Ran(responses) = &mut reply { responses.pop() } else { None };
     let body = match found_in(reply) {
-        Ok(Found::Collection(page)) => {
+        Ok(Found::Collection(mut page)) => {
+            if let Some(second) = second.filter(|_| page.kind == Kind::List.name()) {
+                add_to_list(&mut page, &second);
+            }
             match permit_elements(login, Kind::named(page.kind.as_bytes()).unwrap_or_default(), KeyUse::READ)
             {
                 Ok(()) => page.to_json(),
@@ -147,4 +165,20 @@ async fn answer(
         Err(refusal) => return refused(admin, &refusal),
     };
     room.send_json(body).await
+}
+
+/// Adds what was read in the same step as the page: the version of the list, or all its elements.
+fn add_to_list(page: &mut Page, response: &value::Response) {
+    let mut items = response.items();
+    match items.next() {
+        Some(Item::Bulk(version)) => page.version = Some(to_hex(version)),
+        Some(Item::Array(_)) => {
+            (page.elements, page.cursor) = (Elements::default(), None);
+            while let Some(Item::Bulk(element)) = items.next() {
+                page.elements.push_word(element);
+                page.elements.end_element();
+            }
+        }
+        _ => {}
+    }
 }

@@ -1,6 +1,7 @@
 //! Keys over HTTP: one at a time under `/kv/{key}`, and writes of many with `/bulk`, all of it under `/keyspace/{number}`, too.
 //! The body of `/bulk` is a sequence of [`Entry`], which `kvorum import` writes.
 
+use super::absent;
 use super::elements::{check_keyspace, load_op, sparse_entry};
 use super::requests::{OLD, may_be_old, message_of, no_such_key, read_one, refused, write};
 use crate::admin::http::budget::Room;
@@ -96,16 +97,28 @@ fn key(uri: &axum::http::Uri) -> Option<Bytes> {
     percent_decode(uri.path().strip_prefix("/kv/")?).map(Bytes::from)
 }
 
+/// How a batch is written.
+#[derive(Debug, Deserialize)]
+pub struct BulkQuery {
+    /// No entry replaces a key.
+    #[serde(default)]
+    keep: bool,
+}
+
 /// `POST /bulk`: entries to be written, all in flight together.
 pub async fn bulk(
     State(admin): State<Admin>,
     Within(keyspace): Within,
     Extension(login): Extension<Login>,
+    Checked(query): Checked<BulkQuery>,
     body: Body,
 ) -> Response {
     let Some(entries) = read_entries(&body) else {
         return bad("the body is not a sequence of complete entries");
     };
+    if query.keep && entries.iter().any(|entry| entry.is_deletion || entry.sibling > 0) {
+        return bad("a batch with keep=true can have no deletion and no sibling");
+    }
     if let Err(refusal) =
         entries.iter().try_for_each(|entry| permit_elements(&login, entry.kind, KeyUse::WRITE))
     {
@@ -132,7 +145,7 @@ pub async fn bulk(
             Kind::String => Ok((put_of(&entry, None), false)),
             _ => takes_collections.clone().and_then(|()| load_op(&entry)),
         };
-        match write {
+        match write.map_err(|why| ("ERR", why)) {
             Ok((_, true)) if place < writes.len() => {
                 return bad(
                     "a sibling, or a part that continues a collection, must come in a later batch than the entry before it",
@@ -143,6 +156,9 @@ pub async fn bulk(
         }
     }
     drop(by_key);
+    if query.keep {
+        absent::guard(&admin, keyspace, &mut writes).await;
+    }
     let (mut ops, mut mistakes) = (Vec::new(), Vec::new());
     for write in writes {
         mistakes.push(write.map(|(op, _)| ops.push(op)).err());
@@ -151,9 +167,8 @@ pub async fn bulk(
         true => ops.iter().map(|_| Reply::Refused(OLD)).collect::<Vec<_>>().into_iter(),
         false => admin.ask(keyspace, ops).await.into_iter(),
     };
-    let failure_of = |mistake: Option<String>| match mistake {
-        Some(why) => Some(("ERR", why)),
-        None => failure_in(&admin, replies.next().unwrap_or(Reply::Refused(NOT_BEGUN))),
+    let failure_of = |mistake: Option<absent::Failure>| {
+        mistake.or_else(|| failure_in(&admin, replies.next().unwrap_or(Reply::Refused(NOT_BEGUN))))
     };
     let failures: Vec<_> = mistakes.into_iter().map(failure_of).collect();
     let mut result = BulkReply::default();
@@ -203,6 +218,7 @@ fn put_of(entry: &Entry, context: Option<Bytes>) -> Op {
 fn failure_in(admin: &Admin, reply: Reply) -> Option<(&'static str, String)> {
     match reply {
         Reply::Refused(refusal) => Some((refusal.code(), message_of(admin, &refusal))),
+        reply if let Some(failure) = absent::unmet(admin, &reply) => Some(failure),
         reply => {
             let text = String::from_utf8_lossy(reply.response()?.as_error()?);
             Some(("ERR", format!("not done: {}", text.split_once(' ').map_or(&*text, |(_, why)| why))))

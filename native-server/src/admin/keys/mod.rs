@@ -4,8 +4,10 @@
 mod requests;
 
 pub mod elements;
-pub mod kv;
 pub mod scan;
+
+mod absent;
+pub mod kv;
 
 mod key_details;
 mod stream_page;

@@ -8,7 +8,7 @@ use crate::admin::http::query::Within;
 use crate::admin::http::response::{bad, problem};
 use crate::admin::state::Admin;
 use crate::api::collection::{Found, described, found_in, page_op};
-use crate::api::entry::{Entry, read_entries, write_entry};
+use crate::api::entry::{Entry, SIBLINGS_HEADER, read_entries, write_entry};
 use crate::command::{ScanWalk, reply_bytes};
 use crate::shared::access::{KeyUse, Login};
 use axum::body::Bytes as Body;
@@ -20,6 +20,7 @@ use kvorum_core::base::KeyspaceId;
 use kvorum_core::data::{Op, PageEntry, Refusal, Reply};
 use kvorum_core::value::Kind;
 use serde::Deserialize;
+use std::collections::HashSet;
 
 /// Says where the next page of a scan starts.
 pub const CURSOR_HEADER: &str = "x-kvorum-cursor";
@@ -80,7 +81,7 @@ pub async fn lookup(
         }
         done += keys.len();
     }
-    send_page(room, body, done as u64).await
+    send_page(room, body, done as u64, &HashSet::new()).await
 }
 
 /// How many values to read at once after these.
@@ -122,6 +123,7 @@ pub async fn scan(
     let mut walk = ScanWalk::new(Some(at), partition_count, limit).within(&view, keyspace).through_all();
     let (mut body, mut room, mut read_count, mut cut) =
         (Vec::new(), Room::new(&admin), SCAN_READS_START, None);
+    let mut with_siblings = HashSet::new();
     while let Some(op) = walk.pull().filter(|_| body.len() < SCAN_BYTES_MAX) {
         let Op::Scan { partition, .. } = op else { break };
         let entries = match admin.ask_one(keyspace, op).await {
@@ -165,22 +167,38 @@ pub async fn scan(
                 return *refusal;
             }
             read_count = next_read_count(read_count, &replies);
+            let found = next.iter().zip(&replies).filter(|(_, reply)| has_siblings(reply, admin.now_ms()));
+            with_siblings.extend(found.map(|(entry, _)| entry.key.clone()));
             if let Err(refusal) = write_entries(&mut body, &next, replies, admin.now_ms()) {
                 return refused(&admin, &refusal);
             }
         }
     }
-    send_page(room, body, cut.unwrap_or(walk.cursor())).await
+    send_page(room, body, cut.unwrap_or(walk.cursor()), &with_siblings).await
 }
 
-async fn send_page(mut room: Room, body: Vec<u8>, cursor: u64) -> Response {
+/// Whether a key has a value that differs from the one which a scan returns.
+fn has_siblings(reply: &Reply, now_ms: u64) -> bool {
+    let Reply::Read(read) = reply else { return false };
+    let (Some(cell), Some(winner)) = (&read.cell, read.winner(now_ms)) else { return false };
+    cell.live(read.judged_at(now_ms)).iter().any(|sibling| sibling.value() != winner.value())
+}
+
+async fn send_page(mut room: Room, body: Vec<u8>, cursor: u64, with_siblings: &HashSet<Body>) -> Response {
     // JSON is longer than the replies for which there was room.
     if !room.grow_to(body.len(), 0) {
         room.wait().await;
     }
     let mut headers = HeaderMap::new();
     headers.insert(CURSOR_HEADER, HeaderValue::from(cursor));
-    (headers, room.send(body.into())).into_response()
+    let body = Body::from(body);
+    if !with_siblings.is_empty() {
+        let entries = read_entries(&body).into_iter().flatten().enumerate();
+        let places = entries.filter(|(_, entry)| with_siblings.contains(&entry.key));
+        let places: Vec<String> = places.map(|(place, _)| place.to_string()).collect();
+        headers.insert(SIBLINGS_HEADER, places.join(",").parse().expect("digits and commas fit a header"));
+    }
+    (headers, room.send(body)).into_response()
 }
 
 /// Reads the values of keys, or their first elements. A key that was taken for a string gets its true type.
