@@ -37,8 +37,8 @@ With - the backup is one stream on stdout, which `verify -` and `restore -` read
   kvorum backup - | aws s3 cp - s3://bucket/monday
 A user that is no administrator needs these rights: +sync %R~*
 
-Exit status: 0 done, 1 failed or damaged, 2 a mistake on the command line, 3 written but incomplete, because the cluster has
-lost data and `kvorum node accept-loss` has not been run."
+Exit status: 0 done, 1 failed or damaged, 2 a mistake on the command line, 3 written or intact, but incomplete, because the
+cluster had lost data and `kvorum node accept-loss` had not been run."
 )]
 pub struct BackupOptions {
     #[command(subcommand)]
@@ -75,7 +75,7 @@ fn destination(place: PathBuf) -> Result<PathBuf, String> {
 /// `kvorum backup`.
 pub fn run(options: &BackupOptions) -> u8 {
     let place = match (&options.command, &options.folder) {
-        (Some(BackupCommand::Verify { folder }), _) => return say(verify(folder), true),
+        (Some(BackupCommand::Verify { folder }), _) => return verify(folder),
         (None, place) => place.as_ref().expect("clap requires a folder unless there is a subcommand"),
     };
     let client = Client::new(&options.admin);
@@ -179,8 +179,11 @@ impl Writer {
     }
 }
 
-fn verify(place: &Path) -> Result<String, String> {
-    let manifest = Backup::open(place)?.check()?;
+fn verify(place: &Path) -> u8 {
+    let checked = Backup::open(place).and_then(|backup| backup.check());
+    let lacks_writes = checked.as_ref().is_ok_and(|manifest| !manifest.at_risk.is_empty());
     let name = if place == Path::new(STDOUT) { "on stdin".into() } else { format!("in {}", place.display()) };
-    Ok(format!("The backup {name} is intact.\n{manifest}"))
+    let status = say(checked.map(|manifest| format!("The backup {name} is intact.\n{manifest}")), true);
+    // As when it was made: no script should delete an older backup for it.
+    if lacks_writes { PARTLY } else { status }
 }

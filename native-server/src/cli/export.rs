@@ -1,16 +1,20 @@
 //! `kvorum export`: writes all keys and values to a JSON-lines or CSV file, or as commands for a Redis.
 
 mod commands;
+mod pages;
 mod part_file;
+
+pub(super) use pages::for_each_page;
 
 use super::client::{Answer, Client, patiently};
 use super::exit::{DONE, MISTAKE, NOT_DONE, PARTLY, complain};
 use super::libraries;
-use super::options::KeysOptions;
+use super::loading::{Findings, entries_in, has_keys, keys, quoted};
+use super::options::{AdminOptions, KeysOptions};
 use super::redis::write_command;
 use crate::api::backup::PacedFile;
 use crate::api::collection::{Page, Part, described};
-use crate::api::entry::{Entry, read_entries};
+use crate::api::entry::Entry;
 use crate::api::status::Status;
 use bytes::Bytes;
 use clap::Args;
@@ -19,6 +23,7 @@ use csv::QuoteStyle;
 use indicatif::{ProgressBar, ProgressStyle};
 use kvorum_core::node::Code;
 use kvorum_core::value::Kind;
+use pages::Ending;
 use part_file::PartFile;
 use serde::Serialize;
 use std::io::{BufWriter, Write};
@@ -31,18 +36,20 @@ pub(super) const EXPIRES_COLUMN: &str = "expires_at_ms";
 pub(super) const TEXT_SUFFIX: &str = "_text";
 /// A spreadsheet takes what begins with it for text, and not for a formula, a number or a date.
 pub(super) const TEXT_MARK: char = '\'';
-/// A spreadsheet may run a cell that begins with one of these. Some skip blanks first.
-const FORMULA_STARTS: [char; 4] = ['=', '+', '-', '@'];
+/// A spreadsheet may run a cell that begins with one of these. Some skip blanks first, and some read the wide forms too.
+const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
 /// A line has about so many bytes of elements, or a single larger one. An import writes each line in one step, whose size is limited.
 const PART_BYTES_MAX: usize = 256 << 10;
+const PART_COUNT_MAX: usize = 4_096;
 
 /// Flags of `kvorum export`.
 #[derive(Debug, Args)]
 #[command(after_long_help = "\
 A .jsonl file contains one object for each key: {\"key\": …, \"value\": …}, with \"expires_at_ms\" (Unix milliseconds) if
 the value expires. Bytes that are not UTF-8 text appear as \"key_hex\" and \"value_hex\". A .csv file has the columns key,
-value and expires_at_ms, and cannot hold such bytes. `kvorum import FILE --exported` restores the keys.
+value and expires_at_ms, and cannot hold such bytes. It is refused if a spreadsheet would run one of its cells as a formula.
+`kvorum import FILE --exported` restores the keys.
 
 A hash, list, set, sorted set or stream has \"type\" and \"elements\" in place of \"value\", and takes several objects if it
 is large. So has a string of over 16 MiB. A .csv file cannot hold one: the export fails.
@@ -50,20 +57,59 @@ is large. So has a string of over 16 MiB. A .csv file cannot hold one: the expor
 A .resp file has the commands that make all keys and function libraries in a Redis: `redis-cli --pipe < FILE.resp`. That needs
 Redis 7.0, and 7.4 if fields of hashes expire.
 
-If a key has concurrent values, only the newest is written.
+Only one keyspace is exported. Without --keyspace that is 0, and the export is refused if another one has keys.
 
-Only one keyspace is exported: 0, or the one given with --keyspace.
+Keys and elements that are written or deleted during the export may or may not be included. All others are, or the command
+names the key and exits with 3. So it does for a key with concurrent values, of which only the newest is written. The file
+gets its name only at the end, and only its owner can read it.
 
-Keys and elements that are written or deleted during the export may or may not be included. The file gets its name only
-when it is complete.")]
+Exit status: 0 the file has all, 1 nothing was exported, 2 a mistake on the command line, 3 something is left out.")]
 pub struct ExportOptions {
     /// A .jsonl, .csv or .resp file; created or replaced
     file: PathBuf,
     /// Begin each cell of a .csv file with an apostrophe, so that a spreadsheet keeps it as text and runs no formula
     #[arg(long)]
     for_spreadsheet: bool,
+    /// Write the cells of a .csv file as they are, also those that a spreadsheet would run as formulas
+    #[arg(long, conflicts_with = "for_spreadsheet")]
+    raw_cells: bool,
+    /// Leave the function libraries out of a .resp file
+    #[arg(long)]
+    without_functions: bool,
+    /// Number of the database, as in SELECT [default: 0, if no other one has keys]
+    #[arg(long, value_name = "NUMBER")]
+    keyspace: Option<u8>,
     #[command(flatten)]
-    at: KeysOptions,
+    admin: AdminOptions,
+}
+
+/// Why an export has ended early.
+enum Halt {
+    /// The file cannot hold a key. Another run would end there too.
+    Refused(String),
+    /// The cluster or the disk has failed.
+    Broken(String),
+}
+
+impl From<String> for Halt {
+    fn from(why: String) -> Halt {
+        Halt::Broken(why)
+    }
+}
+
+impl From<std::io::Error> for Halt {
+    fn from(error: std::io::Error) -> Halt {
+        Halt::Broken(error.to_string())
+    }
+}
+
+/// Whether a spreadsheet may run the cell. A negative number begins like a formula, and is none.
+fn is_formula(cell: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_digit() || b".eE+-".contains(&byte);
+    let cell = cell.trim();
+    let is_negative_number =
+        cell.starts_with('-') && cell.bytes().all(is_plain) && cell.parse::<f64>().is_ok();
+    cell.starts_with(FORMULA_STARTS) && !is_negative_number
 }
 
 enum Target {
@@ -76,12 +122,12 @@ enum Target {
 struct Table {
     out: csv::Writer<BufWriter<PacedFile>>,
     is_for_spreadsheet: bool,
-    /// Cells that a spreadsheet may run.
-    formula_count: u64,
+    takes_formulas: bool,
 }
 
 impl Table {
-    fn begin(mut file: BufWriter<PacedFile>, is_for_spreadsheet: bool) -> Table {
+    fn begin(mut file: BufWriter<PacedFile>, options: &ExportOptions) -> Table {
+        let is_for_spreadsheet = options.for_spreadsheet;
         let (suffix, quotes) =
             if is_for_spreadsheet { (TEXT_SUFFIX, QuoteStyle::Always) } else { ("", QuoteStyle::Necessary) };
         // Errors here come again with the first row. Without the byte-order mark, Excel reads a code page.
@@ -90,35 +136,38 @@ impl Table {
         }
         let mut out = csv::WriterBuilder::new().quote_style(quotes).from_writer(file);
         let _ = out.write_record(["key", "value", EXPIRES_COLUMN].map(|name| format!("{name}{suffix}")));
-        Table { out, is_for_spreadsheet, formula_count: 0 }
+        Table { out, is_for_spreadsheet, takes_formulas: options.raw_cells }
     }
-    fn write(&mut self, cells: [&str; 3]) -> csv::Result<()> {
-        if self.is_for_spreadsheet {
-            return self.out.write_record(cells.map(|cell| format!("{TEXT_MARK}{cell}")));
-        }
-        let is_formula = |cell: &&&str| cell.trim_start().starts_with(FORMULA_STARTS);
-        self.formula_count += cells.iter().filter(is_formula).count() as u64;
-        self.out.write_record(cells)
+    fn write(&mut self, Entry { key, value, expires_at_ms, .. }: &Entry) -> Result<(), Halt> {
+        let refused = |why: &str| Err(Halt::Refused(format!("key {}: {why}", quoted(key))));
+        let (Ok(key), Ok(value)) = (str::from_utf8(key), str::from_utf8(value)) else {
+            return refused("the key or its value is not UTF-8; export to .jsonl");
+        };
+        let expires = if *expires_at_ms == 0 { String::new() } else { expires_at_ms.to_string() };
+        let cells = [key, value, &expires];
+        let written = if self.is_for_spreadsheet {
+            self.out.write_record(cells.map(|cell| format!("{TEXT_MARK}{cell}")))
+        } else if self.takes_formulas || !cells.into_iter().any(is_formula) {
+            self.out.write_record(cells)
+        } else {
+            return refused(
+                "a spreadsheet would run the key or its value as a formula. Give --for-spreadsheet to mark all cells as \
+                 text, or --raw-cells if only programs read the file",
+            );
+        };
+        Ok(written.map_err(|error| error.to_string())?)
     }
 }
 
 impl Target {
-    fn write(&mut self, entry @ Entry { key, value, expires_at_ms, .. }: &Entry) -> Result<(), String> {
+    fn write(&mut self, entry @ Entry { key, value, expires_at_ms, .. }: &Entry) -> Result<(), Halt> {
         match self {
-            Target::Commands(out) => commands::write_string(out, entry).map_err(|error| error.to_string()),
+            Target::Commands(out) => Ok(commands::write_string(out, entry)?),
             Target::Lines(out) => {
                 let map = columns_of(&[("key", key), ("value", value)], *expires_at_ms);
-                writeln!(out, "{}", serde_json::Value::Object(map)).map_err(|error| error.to_string())
+                Ok(writeln!(out, "{}", serde_json::Value::Object(map))?)
             }
-            Target::Csv(table) => {
-                let text = |bytes| std::str::from_utf8(bytes).ok();
-                let expires = if *expires_at_ms == 0 { String::new() } else { expires_at_ms.to_string() };
-                let (Some(key_text), Some(value_text)) = (text(key), text(value)) else {
-                    let key = String::from_utf8_lossy(key);
-                    return Err(format!("key {key}: the key or its value is not UTF-8; export to .jsonl"));
-                };
-                table.write([key_text, value_text, &expires]).map_err(|error| error.to_string())
-            }
+            Target::Csv(table) => table.write(entry),
         }
     }
     fn finish(self) -> Result<(), String> {
@@ -161,35 +210,50 @@ struct Line<'a> {
     part: &'a Part,
 }
 
-/// Writes a collection of which a scan has returned the first page.
-fn write_collection(client: &Client, target: &mut Target, entry: &Entry) -> Result<(), String> {
-    let (key, mut count) = (String::from_utf8_lossy(&entry.key), 0);
-    let is_whole = match target {
+/// Writes a collection of which a scan has returned the first page. Notes it if the file may lack a part of it.
+fn write_collection(
+    client: &Client,
+    target: &mut Target,
+    entry: &Entry,
+    lacking: &mut Findings,
+) -> Result<(), Halt> {
+    let ending = match target {
         Target::Csv(_) => {
-            let kind = described(entry.kind);
-            return Err(format!("key {key} holds a {kind}, which a .csv file cannot hold; export to .jsonl"));
+            let (key, kind) = (quoted(&entry.key), described(entry.kind));
+            let why = format!("key {key} holds a {kind}, which a .csv file cannot hold; export to .jsonl");
+            return Err(Halt::Refused(why));
         }
-        Target::Lines(out) => for_each_page(client, entry, |page| {
-            parts_of(page, &mut count).iter().try_for_each(|part| {
-                let columns = columns_of(&[("key", &entry.key)], page.expires_at_ms.unwrap_or(0));
-                serde_json::to_writer(&mut *out, &Line { columns, kind: entry.kind.name(), part })?;
-                writeln!(out)
-            })
-        })?,
+        Target::Lines(out) => {
+            let mut offset = 0;
+            for_each_page(client, entry, |page| {
+                parts_of(page, &mut offset).iter().try_for_each(|part| {
+                    let columns = columns_of(&[("key", &entry.key)], page.expires_at_ms.unwrap_or(0));
+                    serde_json::to_writer(&mut *out, &Line { columns, kind: entry.kind.name(), part })?;
+                    writeln!(out)
+                })
+            })?
+        }
         Target::Commands(out) => {
             let pending = pending_ids(client, entry)?;
-            let mut collection = Collection::begin(out, entry, pending).map_err(|error| error.to_string())?;
-            let is_whole = for_each_page(client, entry, |page| {
-                count += page.elements.count() as u64;
-                collection.add(page)
-            })?;
-            collection.finish().map(|()| is_whole).map_err(|error| error.to_string())?
+            if pending.has_overflowed {
+                let why = format!(
+                    "of its pending entries beyond the first {PENDING_COUNT_MAX}, those whose entries are deleted are left out"
+                );
+                lacking.note(&entry.key, &why);
+            }
+            let mut collection = Collection::begin(out, entry, pending)?;
+            let ending = for_each_page(client, entry, |page| collection.add(page))?;
+            collection.finish()?;
+            ending
         }
     };
-    if !is_whole {
-        complain(format!(
-            "warning: key {key} was deleted or replaced during the export; the file has its first {count} elements"
-        ));
+    match ending {
+        Ending::Whole => {}
+        Ending::Cut => lacking.note(&entry.key, "it was deleted or replaced while it was read, and is cut short"),
+        Ending::Changed => lacking.note(
+            &entry.key,
+            "the list is too large to be read at once, and has changed meanwhile, so elements may be missing or come twice",
+        ),
     }
     Ok(())
 }
@@ -203,32 +267,7 @@ fn pending_ids(client: &Client, entry: &Entry) -> Result<PendingIds, String> {
             Ok(())
         })?;
     }
-    if pending.has_overflowed {
-        complain(format!(
-            "warning: the stream {} has over {PENDING_COUNT_MAX} pending entries; of the further ones, those whose entries \
-             are deleted are left out",
-            String::from_utf8_lossy(&entry.key)
-        ));
-    }
     Ok(pending)
-}
-
-/// Visits the pages of such a collection. Returns `false` if its key has gone before the last one.
-fn for_each_page(
-    client: &Client,
-    entry: &Entry,
-    mut visit: impl FnMut(&Page) -> std::io::Result<()>,
-) -> Result<bool, String> {
-    let mut page: Page = serde_json::from_slice(&entry.value)
-        .map_err(|error| format!("the node's answer cannot be read: {error}"))?;
-    loop {
-        visit(&page).map_err(|error| error.to_string())?;
-        let Some(cursor) = page.cursor else { return Ok(true) };
-        let answer = patiently(|| client.post(&format!("/elements?cursor={cursor}&count=4096"), &entry.key))?;
-        let next = if matches!(answer.status, 404 | 409) { None } else { Some(answer.read::<Page>()?) };
-        let Some(next) = next.filter(|next| next.kind == entry.kind.name()) else { return Ok(false) };
-        page = next;
-    }
 }
 
 /// The lines of a page. `offset` counts the elements of the collection that have been passed.
@@ -236,7 +275,7 @@ fn parts_of(page: &Page, offset: &mut u64) -> Vec<Part> {
     let (mut parts, mut part, mut bytes) = (Vec::new(), Part { offset: *offset, ..Part::default() }, 0);
     for words in page.elements.iter() {
         let own_bytes: usize = words.clone().map(<[u8]>::len).sum();
-        if bytes > 0 && bytes + own_bytes > PART_BYTES_MAX {
+        if (bytes > 0 && bytes + own_bytes > PART_BYTES_MAX) || part.elements.count() == PART_COUNT_MAX {
             parts.push(std::mem::replace(&mut part, Part { offset: *offset, ..Part::default() }));
             bytes = 0;
         }
@@ -264,8 +303,8 @@ pub fn run(options: &ExportOptions) -> u8 {
         complain(format!("{file}: the file name must end in .jsonl or .csv, or in .resp for a Redis"));
         return NOT_DONE;
     }
-    if options.for_spreadsheet && extension != "csv" {
-        complain("--for-spreadsheet is for a file whose name ends in .csv");
+    if (options.for_spreadsheet || options.raw_cells) && extension != "csv" {
+        complain("--for-spreadsheet and --raw-cells are for a file whose name ends in .csv");
         return MISTAKE;
     }
     let (part, file) = match PartFile::create(&options.file) {
@@ -275,8 +314,8 @@ pub fn run(options: &ExportOptions) -> u8 {
             return NOT_DONE;
         }
     };
-    let mut target = match extension.as_str() {
-        "csv" => Target::Csv(Box::new(Table::begin(file, options.for_spreadsheet))),
+    let target = match extension.as_str() {
+        "csv" => Target::Csv(Box::new(Table::begin(file, options))),
         "resp" => Target::Commands(file),
         _ => Target::Lines(file),
     };
@@ -284,37 +323,19 @@ pub fn run(options: &ExportOptions) -> u8 {
     if let Ok(style) = ProgressStyle::with_template("{spinner} {pos} keys  {per_sec}  {elapsed}") {
         bar.set_style(style);
     }
-    let count = pages(&Client::of_keys(&options.at), &mut target, &bar);
+    let written = write_all(options, target, &bar).and_then(|lacks| Ok(part.publish().map(|()| lacks)?));
     bar.finish_and_clear();
-    if let Target::Csv(table) = &target
-        && table.formula_count > 0
-    {
-        complain(format!(
-            "warning: {} cells begin with =, +, - or @, and a spreadsheet may run them as formulas; export with \
-             --for-spreadsheet to open the file in one",
-            table.formula_count
-        ));
-    }
-    let written = count.and_then(|()| write_libraries(options, &mut target)).and_then(|()| target.finish());
-    match written.and_then(|()| part.publish().map_err(|error| error.to_string())) {
-        Ok(()) => {
+    match written {
+        Ok(lacks) => {
             // The file is whole, and some file systems cannot sync a folder.
             if let Err(why) = part.sync_name() {
                 complain(format!("warning: a power cut may take the file's name away: {why}"));
             }
             complain(format!("{} keys written to {}", bar.position(), options.file.display()));
-            warn_of_loss(options);
-            if options.at.keyspace == 0 {
-                name_others(options);
-            }
-            DONE
+            lacks.iter().for_each(complain);
+            if lacks.is_empty() { DONE } else { PARTLY }
         }
-        Err(why) if bar.position() == 0 => {
-            part.discard();
-            complain(format!("{why}; nothing was exported"));
-            NOT_DONE
-        }
-        Err(why) => {
+        Err(Halt::Broken(why)) if bar.position() > 0 => {
             complain(format!(
                 "{why}; {} keys are in {}, which is incomplete: run the command again",
                 bar.position(),
@@ -322,68 +343,127 @@ pub fn run(options: &ExportOptions) -> u8 {
             ));
             PARTLY
         }
+        Err(Halt::Refused(why) | Halt::Broken(why)) => {
+            part.discard();
+            complain(format!("nothing was exported: {why}"));
+            NOT_DONE
+        }
     }
 }
 
-/// Only a file for a Redis has a place for them. A user that may read keys need not be allowed to list them.
-fn write_libraries(options: &ExportOptions, target: &mut Target) -> Result<(), String> {
-    let Target::Commands(out) = target else { return Ok(()) };
-    let codes = libraries::list(&options.at.admin).unwrap_or_else(|why| {
-        complain(format!("warning: function libraries are left out, if there are any: {why}"));
-        libraries::Codes::new()
-    });
+/// Returns what the file lacks, each as a message.
+fn write_all(options: &ExportOptions, mut target: Target, bar: &ProgressBar) -> Result<Vec<String>, Halt> {
+    let at = KeysOptions { keyspace: options.keyspace.unwrap_or(0), admin: options.admin.clone() };
+    let status = status_of(&options.admin)?;
+    if options.keyspace.is_none() {
+        check_no_others(&options.admin, status.as_ref())?;
+    }
+    let lacking = write_keys(&Client::of_keys(&at), &mut target, bar)?;
+    let mut lacks = Vec::from_iter((lacking.count() > 0).then(|| {
+        format!(
+            "the file is INCOMPLETE for {}:{lacking}\nExport again while nobody changes them. `kvorum backup` has each key \
+             whole, with all its values",
+            keys(lacking.count())
+        )
+    }));
+    if let (Target::Commands(out), false) = (&mut target, options.without_functions) {
+        lacks.extend(write_libraries(&options.admin, out)?);
+    }
+    // Keys can be listed while a loss is not accepted. One may also have begun, or have been accepted, meanwhile.
+    let problems =
+        [status, status_of(&options.admin)?].into_iter().flatten().flat_map(|status| status.problems);
+    let mut losses = problems.filter(|problem| problem.code == Code::LossNotAccepted.name());
+    lacks.extend(losses.next().map(|loss| format!("the file may be incomplete, because {}", loss.message)));
+    target.finish()?;
+    Ok(lacks)
+}
+
+/// `None` if the user may read keys, and no figures.
+fn status_of(admin: &AdminOptions) -> Result<Option<Status>, String> {
+    let client = Client::new(admin);
+    Some(patiently(|| client.get("/status"))?).filter(|it| it.status != 403).map(Answer::read).transpose()
+}
+
+/// Only a file for a Redis has a place for them. Returns why they are left out, if they are.
+fn write_libraries(admin: &AdminOptions, out: &mut impl Write) -> std::io::Result<Option<String>> {
+    let codes = match libraries::list(admin) {
+        Ok(codes) => codes,
+        Err(why) => {
+            return Ok(Some(format!(
+                "function libraries are left out, if there are any: {why}\nLet the user run FUNCTION LIST, or give \
+                 --without-functions"
+            )));
+        }
+    };
     for code in codes.values() {
-        write_command(out, [&b"FUNCTION"[..], b"LOAD", b"REPLACE", code])
-            .map_err(|error| error.to_string())?;
+        write_command(out, [&b"FUNCTION"[..], b"LOAD", b"REPLACE", code])?;
     }
     if !codes.is_empty() {
         complain(format!("{} written", libraries::counted(codes.len())));
     }
-    Ok(())
+    Ok(None)
 }
 
-/// Keys can be listed while a loss is not accepted, so the export succeeds with what is left.
-fn warn_of_loss(options: &ExportOptions) {
-    let status = Client::new(&options.at.admin).get("/status").and_then(Answer::read::<Status>);
-    let problems = status.map(|status| status.problems).unwrap_or_default();
-    if let Some(loss) = problems.iter().find(|problem| problem.code == Code::LossNotAccepted.name()) {
-        complain(format!("warning: the file may be incomplete, because {}", loss.message));
-    }
-}
-
-/// Says which other keyspaces have keys: an export contains one.
-fn name_others(options: &ExportOptions) {
-    let status = Client::new(&options.at.admin).get("/status").and_then(Answer::read::<Status>);
-    for keyspace in status.map(|status| status.databases).unwrap_or_default().iter().filter(|one| one.id > 0)
-    {
-        let at = KeysOptions { keyspace: keyspace.id, ..options.at.clone() };
-        let page = Client::of_keys(&at).get("/scan?cursor=0&count=1&types=true");
-        if page.is_ok_and(|page| page.status == 200 && (!page.body.is_empty() || page.cursor != Some(0))) {
-            let number = keyspace.id;
-            complain(format!(
-                "keyspace {number} has keys, too: `kvorum export FILE --keyspace {number}` writes those"
-            ));
+/// Refuses if a keyspace other than 0 has keys: the file would be taken for all there is.
+fn check_no_others(admin: &AdminOptions, status: Option<&Status>) -> Result<(), Halt> {
+    let mut others = Vec::new();
+    for keyspace in 1..=u8::MAX {
+        let client = || Client::of_keys(&KeysOptions { keyspace, admin: admin.clone() });
+        let exists = match status {
+            Some(status) => status.databases.iter().any(|known| known.id == keyspace),
+            None => client().get("/scan?count=1&names=true")?.status != 400,
+        };
+        let unknown =
+            |why| format!("keyspace {keyspace} may have keys too, so name one with --keyspace: {why}");
+        if exists && has_keys(&client()).map_err(unknown)? {
+            others.push(keyspace.to_string());
         }
     }
+    match others.first() {
+        None => Ok(()),
+        Some(first) => Err(Halt::Refused(format!(
+            "a file holds one keyspace, and there are keys beyond keyspace 0, in {}. Export each to a file of its own, with \
+             --keyspace 0, --keyspace {first} and so on. `kvorum backup` takes all",
+            others.join(", ")
+        ))),
+    }
 }
 
-fn pages(client: &Client, target: &mut Target, bar: &ProgressBar) -> Result<(), String> {
-    let mut cursor = 0;
+/// Returns the keys of which the file lacks a part.
+fn write_keys(client: &Client, target: &mut Target, bar: &ProgressBar) -> Result<Findings, Halt> {
+    let (mut cursor, mut lacking) = (0, Findings::default());
     loop {
-        let answer = patiently(|| client.get(&format!("/scan?cursor={cursor}&count=1024&types=true")))?;
-        let next = answer.cursor;
-        let entries = read_entries(&Bytes::from(answer.done()?)).ok_or("the node's answer is truncated")?;
+        let mut answer = patiently(|| client.get(&format!("/scan?cursor={cursor}&count=1024&types=true")))?;
+        let (next, with_siblings) = (answer.cursor, std::mem::take(&mut answer.with_siblings));
+        let entries = entries_in(answer.done()?)?;
+        for entry in with_siblings.into_iter().filter_map(|place| entries.get(place)) {
+            lacking.note(&entry.key, "it has concurrent values, of which only the newest is written");
+        }
         for entry in &entries {
             match entry.kind {
                 Kind::String => target.write(entry)?,
-                _ => write_collection(client, target, entry)?,
+                _ => write_collection(client, target, entry, &mut lacking)?,
             }
         }
         bar.inc(entries.len() as u64);
-        match next {
-            Some(0) => return Ok(()),
-            Some(next) => cursor = next,
-            None => return Err("the node's answer has no cursor".into()),
+        match next.ok_or_else(|| "the node's answer has no cursor".to_owned())? {
+            0 => return Ok(lacking),
+            next => cursor = next,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_plain_negative_number_may_begin_like_a_formula() {
+        for cell in ["", "a=b", "7", "-7", "-0.5", "-.5", "-1e-3", "\t-1", "'=1"] {
+            assert!(!is_formula(cell), "{cell}");
+        }
+        for cell in ["=1+1", "+1", "@SUM(A1)", " =A1", "\r=A1", "-", "-1+1", "-1-1", "-E1", "-inf", "＝1"] {
+            assert!(is_formula(cell), "{cell}");
         }
     }
 }

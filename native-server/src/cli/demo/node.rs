@@ -3,6 +3,7 @@
 use super::ports::Ports;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use std::fs::{OpenOptions, read_to_string};
+use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -38,7 +39,7 @@ impl Node {
 
     pub fn start(&mut self) -> Result<(), String> {
         let failed = |error: std::io::Error| format!("node {} cannot be started: {error}", self.name);
-        let log = OpenOptions::new().create(true).append(true).open(self.log());
+        let log = OpenOptions::new().create(true).append(true).mode(0o600).open(self.log());
         let mut command = Command::new(std::env::current_exe().map_err(failed)?);
         command.args(["demo-node", "--name", &self.name, "--memory", "256M", "--data"]).arg(&self.folder);
         command.args([

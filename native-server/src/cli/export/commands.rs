@@ -13,6 +13,8 @@ use std::io::{self, Write};
 
 /// The pending ids of one stream that are kept in memory, in about 64 MB.
 pub const PENDING_COUNT_MAX: usize = 2_000_000;
+/// Elements of one `RPUSH`. A page may have a whole list.
+const PUSHED_COUNT_MAX: usize = 4_096;
 /// Redis holds the entries that a group has read below those that were added, so that number is set last.
 const ADDED_MAX: &[u8] = b"9223372036854775807";
 
@@ -97,7 +99,9 @@ impl<'a> Collection<'a> {
         match self.kind {
             Kind::Stream => self.add_to_stream(page, &elements),
             _ if elements.is_empty() => Ok(()),
-            Kind::List => self.command("RPUSH", &elements.concat()),
+            Kind::List => {
+                elements.chunks(PUSHED_COUNT_MAX).try_for_each(|some| self.command("RPUSH", &some.concat()))
+            }
             Kind::Set => self.command("SADD", &elements.concat()),
             Kind::SortedSet => self.command("ZADD", &elements.concat()),
             Kind::Hash => self.add_fields(&elements),

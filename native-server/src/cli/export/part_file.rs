@@ -6,6 +6,8 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+const OWNER_ONLY: u32 = 0o600;
+
 /// No other export writes the file while this exists.
 pub struct PartFile {
     pub path: PathBuf,
@@ -15,21 +17,15 @@ pub struct PartFile {
 }
 
 impl PartFile {
-    /// Creates and locks an empty file. It gets the permissions of `target`, if that exists.
+    /// Creates and locks an empty file. Only its owner can read it, whoever could read the one that it replaces.
     pub fn create(target: &Path) -> io::Result<(PartFile, File)> {
-        let replaced = target.metadata().ok();
-        if replaced.as_ref().is_some_and(|replaced| replaced.is_dir()) {
+        if target.is_dir() {
             return Err(io::ErrorKind::IsADirectory.into());
         }
-        // The owner must be able to write it again after an interruption.
-        let mode = replaced.map(|replaced| replaced.mode() & 0o777 | 0o200);
         let path = target.with_added_extension("part");
-        let file = OpenOptions::new()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .mode(mode.unwrap_or(0o666))
-            .open(&path)?;
+        let is_left_over = path.exists();
+        let file =
+            OpenOptions::new().create(true).truncate(false).write(true).mode(OWNER_ONLY).open(&path)?;
         // A file system without locks gives another error, which is no reason to refuse an export.
         let is_locked = matches!(file.try_lock(), Err(TryLockError::WouldBlock));
         // The export that held the lock may have renamed the file since it was opened here.
@@ -37,8 +33,9 @@ impl PartFile {
         if is_locked || !path.metadata().is_ok_and(|named| named.ino() == opened.ino()) {
             return Err(io::Error::other("another export is writing it"));
         }
-        if let Some(mode) = mode.filter(|mode| *mode != opened.mode() & 0o777) {
-            file.set_permissions(Permissions::from_mode(mode))?;
+        // An interrupted export has left it. A new file with another mode is on a file system that has no modes.
+        if is_left_over && opened.mode() & 0o777 != OWNER_ONLY {
+            file.set_permissions(Permissions::from_mode(OWNER_ONLY))?;
         }
         file.set_len(0)?;
         Ok((PartFile { path, target: target.into(), _lock: file.try_clone()? }, file))
