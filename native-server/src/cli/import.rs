@@ -3,22 +3,22 @@
 //!
 //! The parts in the order in which data passes through them: `encoding` turns the file's bytes into UTF-8, and `text`
 //! is a window on that. `records` and `table` find rows in CSV, `objects` finds them in JSON, and `rows` gives either.
-//! `template` makes the key of a `row`, and `lanes` sends both to the node.
+//! `template` makes the key of a `row`, the `maker` its entry, and `lanes` sends that to the node. A row whose key is there already
+//! goes to `existing`.
 
 use super::client::Client;
 use super::exit::{DONE, MISTAKE, NOT_DONE, PARTLY, complain};
 use super::export::TEXT_SUFFIX;
-use super::lanes::{Failure, Lanes, Outcome};
-use super::options::KeysOptions;
+use super::lanes::{Failure, Lanes, Outcome, Writing};
+use super::loading::Target;
+use super::options::TargetOptions;
 use super::redis::{self, RedisOptions};
-use crate::api::entry::{ENTRY_KEY_BYTES_MAX, Entry};
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
+use existing::{Existing, Verdict};
 use indicatif::{ProgressBar, ProgressStyle};
-use kvorum_core::value::Kind;
-use row::Row;
+use maker::{Maker, Repeat};
 use rows::Rows;
-use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
@@ -37,10 +37,13 @@ mod rows;
 mod row;
 mod template;
 
+mod existing;
+mod maker;
+
 /// Told to stop, it names so many rows that failed; a whole batch may have, for one reason.
 const NAMED_BEFORE_STOP: u64 = 3;
-/// Rows between two looks at what became of others.
-const SETTLED_EACH: u64 = 256;
+/// Rows between two moves of the progress bar.
+const SHOWN_EACH: u64 = 256;
 
 /// Flags of `kvorum import`.
 #[derive(Debug, Args)]
@@ -49,12 +52,15 @@ The value of each key is its row as a JSON object. A CSV file begins with a line
 separated by commas, semicolons, tabs or |. A JSON file has one object on each line, or one list of objects. Files are
 UTF-8 or UTF-16; name any other encoding with --encoding.
 
+No key that exists is changed without --overwrite. One that has the same value already counts as written, so an import can
+be run again. Any other is named, and the exit status is not 0.
+
 With --exported the file comes from `kvorum export`. Each key gets the same value or elements, and the same expiry time. Keys
 that have expired since are left out. Collections need a strong keyspace: choose it with --keyspace.
 
 From a running Redis, Valkey, Redis Cluster, Kvrocks or Kvorum it copies one database with all types and expiry times, and
-only reads there. Collections need a strong keyspace. What cannot be copied is counted and named. After an interruption, run
-it again.
+only reads there. It writes to the database of the same number, unless --keyspace names another. Collections need a strong
+keyspace. What cannot be copied is counted and named. After an interruption it prints the command that goes on.
 
 With --follow it also copies what changes meanwhile. When few keys are behind, stop the writers and press Ctrl-C. It catches
 up, compares both sides, and exits with 0 if they are equal. Only then start the writers on Kvorum.
@@ -63,8 +69,8 @@ For the folder of a Redis, its dump or its AOF, or a folder with those of severa
 It prints a shell script, which starts a Redis on a copy of the files, imports from that, and verifies.
 
 Examples:
-  kvorum import redis://cache.example --keyspace 1
-  kvorum import redis://cache.example --keyspace 1 --verify
+  kvorum import redis://cache.example
+  kvorum import redis://cache.example/3 --verify         # database 3 of both sides
   kvorum import redis://cache.example --keyspace 1 --follow
   kvorum import /var/lib/redis > move.sh                 # then: sh move.sh
   kvorum import people.csv --key id
@@ -83,17 +89,21 @@ pub struct ImportOptions {
     #[arg(long, value_name = "COLUMN|TEMPLATE")]
     key: Option<String>,
     /// Restore a file written by `kvorum export`, with the same keys, values and expiry times
-    #[arg(long, conflicts_with_all = ["key", "repeat"])]
+    #[arg(long, conflicts_with = "key")]
     exported: bool,
     /// What to do with a row that cannot be read or written
     #[arg(long, default_value = "stop")]
     on_error: OnError,
-    /// What to do with a key that occurred in an earlier row
-    #[arg(long, default_value = "overwrite")]
-    repeat: Repeat,
-    /// Skip this many lines of the file, column names included, to continue an import that stopped
-    #[arg(long, default_value_t = 0, value_name = "COUNT")]
-    skip_lines: u64,
+    /// Replace the keys that exist, also newer ones. With --follow, those that the source lacks are DELETED
+    #[arg(long, conflicts_with_all = ["verify", "resume"])]
+    overwrite: bool,
+    /// What to do with a key that an earlier row has with another value [default: the row fails]
+    #[arg(long)]
+    repeat: Option<Repeat>,
+    /// Skip this many lines of the file, column names included, to continue an import that stopped. A collection of which
+    /// that has written the first lines is completed
+    #[arg(long, value_name = "COUNT")]
+    skip_lines: Option<u64>,
     /// Delimiter between the columns of a CSV file: one character, or 'tab' [default: detected]
     #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
     delimiter: Option<u8>,
@@ -104,7 +114,7 @@ pub struct ImportOptions {
     #[arg(long, value_name = "NAME", value_parser = encoding::by_name)]
     encoding: Option<&'static Encoding>,
     #[command(flatten)]
-    at: KeysOptions,
+    at: TargetOptions,
     #[command(flatten)]
     redis: RedisOptions,
 }
@@ -130,15 +140,6 @@ enum OnError {
     Skip,
 }
 
-/// `--repeat`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Repeat {
-    /// The last row wins
-    Overwrite,
-    /// The second becomes KEY#2, the third KEY#3
-    Number,
-}
-
 #[derive(Default)]
 struct Tally {
     written: u64,
@@ -158,13 +159,14 @@ pub fn run(options: &ImportOptions) -> u8 {
         complain(RESP_RECIPE);
         return MISTAKE;
     }
+    let redis_options = options.redis.with_overwrite(options.overwrite);
     match (redis::is_address(&options.file), options.key.is_some() || options.exported) {
-        (true, false) if options.skip_lines == 0 => {
-            return redis::run(&options.file, &options.redis, &options.at);
+        (true, false) if options.skip_lines.is_none() => {
+            return redis::run(&options.file, &redis_options, &options.at);
         }
         (false, true) if !extension.eq_ignore_ascii_case("rdb") => return import_file(options),
         (true, _) => complain("--key, --exported and --skip-lines are for files, not for a Redis"),
-        (false, _) => match redis::explain_files(&options.file, &options.redis, &options.at) {
+        (false, _) => match redis::explain_files(&options.file, &redis_options, &options.at.or(0)) {
             Ok(true) => {}
             Ok(false) => complain(
                 "--key or --exported is required for a file; the address of a Redis begins with redis://",
@@ -183,6 +185,18 @@ fn import_file(options: &ImportOptions) -> u8 {
             return MISTAKE;
         }
     };
+    if options.exported && options.repeat == Some(Repeat::Number) {
+        complain("--repeat number is not for --exported, which keeps the keys as they are");
+        return MISTAKE;
+    }
+    import_rows(options, template).unwrap_or_else(|why| {
+        complain(why);
+        NOT_DONE
+    })
+}
+
+/// Returns the exit status. After an error nothing has been written.
+fn import_rows(options: &ImportOptions, template: Option<Template>) -> Result<u8, String> {
     let wanted = match &template {
         Some(template) => template.columns().map(|name| vec![name.to_owned()]).collect(),
         None => ["key", "value"]
@@ -195,25 +209,52 @@ fn import_file(options: &ImportOptions) -> u8 {
         wanted,
         keeps_empty: options.exported,
     };
-    let mut rows = match Rows::open(&options.file, options.encoding, &form) {
-        Ok(rows) => rows,
-        Err(why) => {
-            complain(format!("{}: {why}", options.file.display()));
-            return NOT_DONE;
+    let (file, at) = (options.file.display(), options.at.or(0));
+    let open = || Rows::open(&options.file, options.encoding, &form).map_err(|why| format!("{file}: {why}"));
+    let (mut rows, mut maker) = (open()?, Maker::new(template, options.repeat, options.overwrite));
+    let (client, writing) =
+        (|| Client::of_keys(&at), if options.overwrite { Writing::Replaces } else { Writing::Keeps });
+    let refused = |why| format!("nothing was imported: {why}");
+    writing.check(&client()).map_err(refused)?;
+    // This machine's clock may be ahead, and would then leave out keys that still live.
+    let target = options.exported.then(|| Target::ask(&client())).transpose().map_err(refused)?;
+    let (now_ms, compares_expiry) = target.map_or((0, false), |target| (target.now_ms(), !target.is_cache));
+    if options.repeat == Some(Repeat::Overwrite) && !options.overwrite {
+        if !options.file.is_file() {
+            return Err(format!("{file} can be read only once, so --repeat overwrite needs --overwrite"));
         }
+        maker.find_last_rows(open()?);
+    }
+    let skipped = match options.skip_lines {
+        Some(count @ 1..) if options.exported && options.file.is_file() => before_collection(open()?, count),
+        count => count.unwrap_or(0),
     };
-    let maker = Maker { template, repeat: options.repeat, seen: HashMap::new() };
-    let bar = progress_bar(rows.total_bytes());
-    let mut run = Run { options, bar, began: Instant::now(), tally: Tally::default() };
-    let is_lost = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        let stops = options.on_error == OnError::Stop;
-        let mut lanes = Lanes::open(scope, || Client::of_keys(&options.at), &is_lost, stops);
-        run.feed(maker, &mut rows, &mut lanes);
-        lanes.flush().into_iter().for_each(|outcome| run.settle(outcome));
-    });
-    run.bar.finish_and_clear();
-    run.report()
+    let existing = Existing::new(client(), compares_expiry, options.skip_lines.is_some(), now_ms);
+    let (bar, is_lost) = (progress_bar(rows.total_bytes()), AtomicBool::new(false));
+    Ok(std::thread::scope(|scope| {
+        let lanes =
+            |writing| Lanes::open(scope, client, &is_lost, options.on_error == OnError::Stop, writing);
+        let (lanes, completing) = (lanes(writing), lanes(Writing::Replaces));
+        let (began, tally) = (Instant::now(), Tally::default());
+        let mut run = Run { options, bar, began, tally, lanes, completing, existing };
+        let has_read_all = run.feed(maker, &mut rows, skipped, now_ms);
+        run.finish(has_read_all)
+    }))
+}
+
+/// Returns how many lines to skip in place of `count`, so that a collection is compared from its first line on.
+fn before_collection(mut rows: Rows, count: u64) -> u64 {
+    let mut skipped = count;
+    while let Some((line, row)) = rows.pull() {
+        let continues = row.is_ok_and(|row| row.offset() > 0);
+        match (line > count, continues) {
+            (false, false) => skipped = line - 1,
+            (false, true) => {}
+            (true, true) => return skipped,
+            (true, false) => break,
+        }
+    }
+    count
 }
 
 fn progress_bar(total: u64) -> ProgressBar {
@@ -233,44 +274,59 @@ struct Run<'a> {
     bar: ProgressBar,
     began: Instant,
     tally: Tally,
+    lanes: Lanes,
+    /// For the parts that a collection lacks after an interrupted import.
+    completing: Lanes,
+    existing: Existing,
 }
 
 impl Run<'_> {
-    /// Reads rows and puts them on their way, to the end of the file or to the first failure that stops it.
-    fn feed(&mut self, mut maker: Maker, rows: &mut Rows, lanes: &mut Lanes) {
-        let now_ms = std::time::SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64);
+    /// Reads rows and puts them on their way. Returns `false` if a failure has stopped it before the end of the file.
+    fn feed(&mut self, mut maker: Maker, rows: &mut Rows, skipped: u64, now_ms: u64) -> bool {
         let mut count = 0;
         while let Some((line, row)) = rows.pull() {
-            if line <= self.options.skip_lines {
+            match maker.entry(line, row) {
                 // The keys of skipped rows count: the third of a name is #3 whoever wrote the first two.
-                if let (Ok(row), Repeat::Number) = (row, self.options.repeat) {
-                    let _ = maker.entry(&row);
-                }
-                continue;
-            }
-            match row.and_then(|row| maker.entry(&row)) {
+                _ if line <= skipped => continue,
                 // Written, it would take the place of what is there.
-                Ok(entry) if (1..=now_ms).contains(&entry.expires_at_ms) => self.tally.ended += 1,
-                Ok(entry) if entry.key.len() > ENTRY_KEY_BYTES_MAX => {
-                    let why = format!("a key of {} bytes is too long", entry.key.len());
-                    self.fail(&Failure { line, rows: 1, why, refused_key: None });
-                }
-                Ok(entry) => lanes.push(line, entry),
+                Ok(Some(entry)) if (1..=now_ms).contains(&entry.expires_at_ms) => self.tally.ended += 1,
+                Ok(Some(entry)) => self.lanes.push(line, entry),
+                Ok(None) => self.tally.written += 1,
                 Err(why) => self.fail(&Failure { line, rows: 1, why, refused_key: None }),
             }
+            let outcomes: Vec<Outcome> = self.lanes.settled().chain(self.completing.settled()).collect();
+            outcomes.into_iter().for_each(|outcome| self.settle(outcome));
             count += 1;
-            if count % SETTLED_EACH == 0 {
-                lanes.settled().for_each(|outcome| self.settle(outcome));
+            if count % SHOWN_EACH == 0 {
                 self.bar.set_position(rows.offset());
             }
             if self.tally.failed > 0 && self.options.on_error == OnError::Stop {
-                return;
+                return false;
             }
         }
+        true
     }
-    fn settle(&mut self, outcome: Outcome) {
+    /// Waits for all that is on its way, and returns the exit status.
+    fn finish(mut self, has_read_all: bool) -> u8 {
+        self.lanes.flush().into_iter().for_each(|outcome| self.settle(outcome));
+        self.completing.flush().into_iter().for_each(|outcome| self.settle(outcome));
+        for failure in self.existing.finish() {
+            if has_read_all { self.fail(&failure) } else { self.resume_at(failure.line) }
+        }
+        self.bar.finish_and_clear();
+        self.report()
+    }
+    fn settle(&mut self, mut outcome: Outcome) {
         self.tally.written += outcome.written;
         outcome.failed.iter().for_each(|failure| self.fail(failure));
+        outcome.existing.append(&mut outcome.held_back);
+        for verdict in self.existing.judge(outcome.existing) {
+            match verdict {
+                Verdict::Written(rows) => self.tally.written += rows,
+                Verdict::Failed(failure) => self.fail(&failure),
+                Verdict::Lacking(item) => self.completing.push(item.line, item.entry),
+            }
+        }
         if let Some(line) = outcome.unsent {
             self.resume_at(line);
         }
@@ -313,41 +369,5 @@ impl Run<'_> {
             (0, _) => NOT_DONE,
             _ => PARTLY,
         }
-    }
-}
-
-/// Makes keys and values out of rows.
-struct Maker {
-    /// Of the key; `None` if rows are what an export wrote.
-    template: Option<Template>,
-    repeat: Repeat,
-    seen: HashMap<String, u32>,
-}
-
-impl Maker {
-    fn entry(&mut self, row: &Row) -> Result<Entry, String> {
-        let Some(template) = &self.template else { return row.exported() };
-        let mut key = template.fill(row)?;
-        if self.repeat == Repeat::Number {
-            key = self.numbered(key);
-        }
-        Ok(Entry::new(key.into(), Kind::String, row.json().to_owned().into(), 0))
-    }
-    /// A key that no row had before: this one, or this one with a number.
-    fn numbered(&mut self, key: String) -> String {
-        let Some(mut count) = self.seen.get(&key).copied() else {
-            self.seen.insert(key.clone(), 1);
-            return key;
-        };
-        let numbered = loop {
-            count += 1;
-            let numbered = format!("{key}#{count}");
-            if !self.seen.contains_key(&numbered) {
-                break numbered;
-            }
-        };
-        self.seen.insert(key, count);
-        self.seen.insert(numbered.clone(), 1);
-        numbered
     }
 }

@@ -1,18 +1,22 @@
 //! Sends rows to a node over several connections. All rows of a key go over the same one, batch after batch, and a batch has
 //! a key once: so the last row of a key is the last to be written.
+//!
+//! With [`Writing::Keeps`] no key is replaced. The rows of a key that exists come back, for the caller to compare. The parts of a
+//! collection must then follow each other, so that a connection sees the outcome of one just before it would send the next.
 
-use crate::api::entry::{BulkReply, Entry};
+use crate::api::entry::{BulkReply, EXISTS, Entry};
 use crate::cli::client::{Answer, Client};
 use bytes::Bytes;
 use kvorum_core::value::Kind;
-use std::collections::HashMap;
 use std::collections::hash_map::DefaultHasher;
+use std::collections::{HashMap, HashSet};
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::Scope;
 use std::time::Duration;
 
+const KEEPING_PATH: &str = "/bulk?keep=true";
 /// Connections.
 const LANES: usize = 4;
 /// Entries of a batch.
@@ -24,12 +28,30 @@ const TRIES: u32 = 8;
 /// Pause before the first new try; doubled each time.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
+/// What becomes of a key that exists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Writing {
+    Replaces,
+    Keeps,
+}
+
+impl Writing {
+    /// Fails if the node cannot keep keys, as one of the last release, or takes no writes to this keyspace from this user.
+    pub fn check(self, client: &Client) -> Result<(), String> {
+        match self {
+            Writing::Replaces => Ok(()),
+            Writing::Keeps => client.post(KEEPING_PATH, &[])?.done().map(drop),
+        }
+    }
+}
+
 /// Rows of one key, of which the last counts.
-struct Item {
+#[derive(Debug)]
+pub struct Item {
     /// Of the last one.
-    line: u64,
-    rows: u64,
-    entry: Entry,
+    pub line: u64,
+    pub rows: u64,
+    pub entry: Entry,
 }
 
 #[derive(Default)]
@@ -58,6 +80,10 @@ pub struct Failure {
 pub struct Outcome {
     /// Rows.
     pub written: u64,
+    /// Those that were not written, because their keys exist.
+    pub existing: Vec<Item>,
+    /// Parts of collections that were not sent, because the part before was not written.
+    pub held_back: Vec<Item>,
     /// The others.
     pub failed: Vec<Failure>,
     /// The first line of what was not sent any more, because the node was lost.
@@ -68,6 +94,7 @@ pub struct Outcome {
 pub struct Lanes {
     lanes: Vec<(SyncSender<Batch>, Batch)>,
     outcomes: Receiver<Outcome>,
+    writing: Writing,
     /// Batches whose outcomes have not been taken.
     open_count: usize,
 }
@@ -79,18 +106,22 @@ impl Lanes {
         client: impl Fn() -> Client,
         is_lost: &'scope AtomicBool,
         stops: bool,
+        writing: Writing,
     ) -> Lanes {
         let (report, outcomes) = channel();
         let lanes = (0..LANES).map(|_| {
             let (batch_in, batches) = sync_channel::<Batch>(1);
             let (client, report): (Client, Sender<Outcome>) = (client(), report.clone());
             scope.spawn(move || {
+                let mut unwritten = HashSet::new();
                 for batch in batches {
                     let outcome = if stops && is_lost.load(Ordering::Relaxed) {
                         let lines = batch.items.iter().map(|item| item.line);
                         Outcome { unsent: lines.min(), ..Outcome::default() }
+                    } else if writing == Writing::Keeps {
+                        send_new(&client, batch.items, is_lost, &mut unwritten)
                     } else {
-                        send(&client, batch.items, is_lost)
+                        send(&client, "/bulk", batch.items, is_lost)
                     };
                     // Whoever listens no more has seen enough.
                     let _ = report.send(outcome);
@@ -98,7 +129,7 @@ impl Lanes {
             });
             (batch_in, Batch::default())
         });
-        Lanes { lanes: lanes.collect(), outcomes, open_count: 0 }
+        Lanes { lanes: lanes.collect(), outcomes, writing, open_count: 0 }
     }
     /// Puts a row on its way. Its line is 0 if it comes from no file.
     pub fn push(&mut self, line: u64, entry: Entry) {
@@ -106,7 +137,12 @@ impl Lanes {
         entry.key.hash(&mut hasher);
         let (lane, batch) = &mut self.lanes[hasher.finish() as usize % LANES];
         // A sibling or a part of a collection may add to the row before it, so it cannot take that row's place.
-        if (entry.kind != Kind::String || entry.sibling > 0) && batch.places.contains_key(&entry.key) {
+        let follows = |before: &Entry| {
+            entry.kind != Kind::String
+                || entry.sibling > 0
+                || (self.writing == Writing::Keeps && *before != entry)
+        };
+        if batch.places.get(&entry.key).is_some_and(|place| follows(&batch.items[*place].entry)) {
             hand_over(lane, batch, &mut self.open_count);
         }
         batch.push(line, entry);
@@ -149,15 +185,45 @@ impl Batch {
     }
 }
 
+/// Writes the keys that are missing. `unwritten` has the collections of the batch before whose parts were not written: a
+/// further part would add to a key that is somebody else's.
+fn send_new(
+    client: &Client,
+    mut items: Vec<Item>,
+    is_lost: &AtomicBool,
+    unwritten: &mut HashSet<Bytes>,
+) -> Outcome {
+    let is_collection = |item: &Item| item.entry.kind != Kind::String;
+    let held_back: Vec<Item> =
+        items.extract_if(.., |item| is_collection(item) && unwritten.contains(&item.entry.key)).collect();
+    let sent: Vec<(u64, Bytes)> = items
+        .iter()
+        .filter(|item| is_collection(item))
+        .map(|item| (item.line, item.entry.key.clone()))
+        .collect();
+    let outcome = Outcome { held_back, ..send(client, KEEPING_PATH, items, is_lost) };
+    let returned = outcome.existing.iter().chain(&outcome.held_back).filter(|item| is_collection(item));
+    *unwritten = returned.map(|item| item.entry.key.clone()).collect();
+    // A failure without a key may stand for all rows from its line on.
+    let has_failed = |line: u64, key: &Bytes| {
+        outcome
+            .failed
+            .iter()
+            .any(|it| it.refused_key.as_ref().map_or(it.line <= line, |refused| refused == key))
+    };
+    unwritten.extend(sent.into_iter().filter(|(line, key)| has_failed(*line, key)).map(|(_, key)| key));
+    outcome
+}
+
 /// Sends what is not written yet until all is, or nothing more can be done. What was written is not sent again: somebody else
 /// may have written the key meanwhile.
-fn send(client: &Client, mut items: Vec<Item>, is_lost: &AtomicBool) -> Outcome {
+fn send(client: &Client, path: &str, mut items: Vec<Item>, is_lost: &AtomicBool) -> Outcome {
     let mut outcome = Outcome::default();
     let mut pause = RETRY_PAUSE;
     for attempt in 1.. {
         let mut body = Vec::new();
         items.iter().for_each(|item| item.entry.write(&mut body));
-        let reply = client.post("/bulk", &body).and_then(Answer::done).and_then(|body| {
+        let reply = client.post(path, &body).and_then(Answer::done).and_then(|body| {
             serde_json::from_slice::<BulkReply>(&body).map_err(|error| format!("the node's answer: {error}"))
         });
         let is_last = attempt == TRIES;
@@ -194,6 +260,7 @@ fn sort_out(items: Vec<Item>, reply: BulkReply, is_last: bool, outcome: &mut Out
     for (index, item) in (0..).zip(items) {
         match failures.remove(&index) {
             None => outcome.written += item.rows,
+            Some((code, _)) if code == EXISTS => outcome.existing.push(item),
             Some((code, _)) if code != "ERR" && !is_last => again.push(item),
             Some((code, message)) => {
                 let (why, refused_key) =

@@ -2,11 +2,12 @@
 //! --into-cluster` use it.
 
 use super::client::{Client, patiently};
-use super::lanes::{Lanes, Outcome};
+use super::lanes::{Lanes, Outcome, Writing};
 use super::options::KeysOptions;
 use crate::api::entry::{BulkReply, Entry, read_entries};
 use bytes::Bytes;
 use kvorum_core::base::checksum;
+use kvorum_core::value::Kind;
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 use std::sync::atomic::AtomicBool;
@@ -20,6 +21,9 @@ const NAME_BYTES_MAX: usize = 100;
 const REASON_COUNT_MAX: usize = 30;
 /// Keys that are remembered, so that a collection of which several parts fail counts once.
 const REMEMBERED_COUNT_MAX: usize = 100_000;
+/// Keys, and bytes of keys, in a request about keys.
+const REQUEST_KEY_COUNT: usize = 512;
+const REQUEST_BYTES: usize = 1 << 20;
 
 /// What a keyspace says of itself before anything is written.
 pub struct Target {
@@ -65,6 +69,23 @@ pub fn scan(client: &Client, query: &str) -> impl Iterator<Item = Result<Vec<Ent
 /// Reads the body of such a page.
 pub fn entries_in(body: Vec<u8>) -> Result<Vec<Entry>, String> {
     read_entries(&body.into()).ok_or_else(|| "the node's answer is truncated".into())
+}
+
+/// The body of a request about the first keys, and how many those are.
+pub fn request_for(keys: &[Bytes]) -> (Vec<u8>, usize) {
+    let (mut body, mut count) = (Vec::new(), 0);
+    while count < keys.len().min(REQUEST_KEY_COUNT) && body.len() < REQUEST_BYTES {
+        Entry::new(keys[count].clone(), Kind::String, Bytes::new(), 0).write(&mut body);
+        count += 1;
+    }
+    (body, count)
+}
+
+/// Reads the first keys. Returns how many those are, and the entries of the ones that exist.
+pub fn look_up(client: &Client, keys: &[Bytes]) -> Result<(usize, Vec<Entry>), String> {
+    let (body, count) = request_for(keys);
+    let answer = patiently(|| client.post("/lookup", &body))?;
+    Ok((answer.cursor.map_or(count, |done| count.min(done as usize)), entries_in(answer.done()?)?))
 }
 
 /// Whether a keyspace has any.
@@ -147,30 +168,46 @@ pub struct Loader {
     pub findings: Findings,
     /// The strings that the caller has found too long to be read whole, so that it warns of each once.
     pub oversized: HashSet<Bytes>,
+    /// Keys that were not written, because they exist. The caller takes them.
+    pub existing: Vec<Bytes>,
     lanes: Lanes,
 }
 
 impl Loader {
-    /// Opens its connections.
+    /// Opens its connections. It replaces the keys that exist.
     pub fn open<'scope>(
         scope: &'scope Scope<'scope, '_>,
         at: &KeysOptions,
         is_lost: &'scope AtomicBool,
     ) -> Loader {
+        Loader::open_with(scope, at, is_lost, Writing::Replaces)
+    }
+    /// The same with the choice.
+    pub fn open_with<'scope>(
+        scope: &'scope Scope<'scope, '_>,
+        at: &KeysOptions,
+        is_lost: &'scope AtomicBool,
+        writing: Writing,
+    ) -> Loader {
         Loader {
+            existing: Vec::new(),
             findings: Findings::default(),
             oversized: HashSet::new(),
-            lanes: Lanes::open(scope, || Client::of_keys(at), is_lost, true),
+            lanes: Lanes::open(scope, || Client::of_keys(at), is_lost, true, writing),
         }
     }
     /// Puts an entry on its way. Fails once the cluster takes no more.
     pub fn push(&mut self, entry: Entry) -> Result<(), String> {
         self.lanes.push(0, entry);
-        self.lanes.settled().try_for_each(|outcome| settle(&mut self.findings, outcome))
+        self.lanes.settled().try_for_each(|outcome| settle(&mut self.findings, &mut self.existing, outcome))
     }
     /// Waits for all that is on its way.
     pub fn flush(&mut self) -> Result<(), String> {
-        let settled = self.lanes.flush().into_iter().map(|outcome| settle(&mut self.findings, outcome));
+        let settled = self
+            .lanes
+            .flush()
+            .into_iter()
+            .map(|outcome| settle(&mut self.findings, &mut self.existing, outcome));
         settled.fold(Ok(()), Result::and)
     }
     /// The same, at the end.
@@ -180,7 +217,8 @@ impl Loader {
     }
 }
 
-fn settle(findings: &mut Findings, outcome: Outcome) -> Result<(), String> {
+fn settle(findings: &mut Findings, existing: &mut Vec<Bytes>, outcome: Outcome) -> Result<(), String> {
+    existing.extend(outcome.existing.into_iter().map(|item| item.entry.key));
     for failure in outcome.failed {
         let key = failure
             .refused_key

@@ -95,6 +95,23 @@ pub struct KeysOptions {
     pub admin: AdminOptions,
 }
 
+/// Where an import writes.
+#[derive(Debug, Clone, Args)]
+pub struct TargetOptions {
+    /// Number of the database, as in SELECT [default: 0, or that in the address of a Redis]
+    #[arg(long, value_name = "NUMBER")]
+    pub keyspace: Option<u8>,
+    #[command(flatten)]
+    pub admin: AdminOptions,
+}
+
+impl TargetOptions {
+    /// With this database, unless one is given.
+    pub fn or(&self, keyspace: u8) -> KeysOptions {
+        KeysOptions { keyspace: self.keyspace.unwrap_or(keyspace), admin: self.admin.clone() }
+    }
+}
+
 /// The address of an admin port. Without a scheme it is the one that the other flags suggest.
 pub fn admin_url(text: &str) -> Result<String, String> {
     let url = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };

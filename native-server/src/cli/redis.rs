@@ -1,8 +1,9 @@
 //! `kvorum import redis://…`: copies the keys of a running Redis or of one of its kin, or compares both sides. It sends the source only
 //! commands that read.
 //!
-//! A `connection` talks to one `server` of the `source`, whose `masters` a cluster or a Sentinel names. `copy` reads keys, and `elements`
-//! the pages of a collection, and `functions` the libraries. `verify` compares. For `follow`, `tracking` gathers the keys that change in a `backlog`.
+//! A `connection` talks to one `server` of the `source`, whose `masters` a cluster or a Sentinel names. `copy` reads keys, `elements`
+//! the pages of a collection, `long_list` those that shift, and `functions` the libraries. `verify` compares. `once` is the plain import. For
+//! `follow`, `tracking` gathers the keys that change in a `backlog`. `resume` says how to go on after an interruption.
 //!
 //! For the `files` of a Redis it prints a `recipe`, and `unloaded` notices a source that has not loaded its files.
 
@@ -14,6 +15,7 @@ mod tls;
 mod files;
 mod rdb;
 mod recipe;
+mod resume;
 
 mod masters;
 mod server;
@@ -25,6 +27,8 @@ mod elements;
 mod field_expiry;
 mod functions;
 mod groups;
+mod long_list;
+mod once;
 mod progress;
 mod questions;
 mod verify;
@@ -39,22 +43,19 @@ pub(super) use elements::{id_in, id_text};
 mod tracking;
 
 use super::client::Client;
-use super::exit::{DONE, MISTAKE, NOT_DONE, PARTLY, complain};
-use super::loading::{Loader, Target, has_keys, keys};
-use super::options::{KeysOptions, password};
+use super::exit::{DONE, MISTAKE, NOT_DONE, complain};
+use super::loading::{Target, keys};
+use super::options::{KeysOptions, TargetOptions, password};
 use crate::shared::access::Password;
 use address::Address;
 use clap::Args;
-use progress::Progress;
 use source::Source;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
-use std::time::Instant;
 
 /// The flags of `kvorum import` for a Redis.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[group(id = "redis", conflicts_with_all = ["key", "exported", "on_error", "repeat", "skip_lines", "delimiter", "head_line", "encoding"])]
 #[command(next_help_heading = "From a Redis")]
 pub struct RedisOptions {
@@ -65,13 +66,20 @@ pub struct RedisOptions {
     #[arg(long)]
     verify: bool,
     /// With --verify: the source is one of several, such as a shard, so the database may have other keys too
-    #[arg(long, requires = "verify", conflicts_with_all = ["follow", "overwrite"])]
+    #[arg(long, requires = "verify", conflicts_with = "follow")]
     subset: bool,
     /// Also copy what changes, until Ctrl-C says that the writers have stopped. Then catch up and compare both sides
     #[arg(long, conflicts_with = "verify")]
     follow: bool,
-    /// Import into a database that has keys. With --follow, those that the source lacks are DELETED
+    /// Go on with an import that was interrupted, and complete its collections. With --follow, the source's keys replace those of
+    /// the same names. It deletes no other key
     #[arg(long, conflicts_with = "verify")]
+    resume: bool,
+    /// Neither copy nor compare function libraries
+    #[arg(long)]
+    without_functions: bool,
+    /// `--overwrite`, which files have too.
+    #[arg(skip)]
     overwrite: bool,
     /// For the address of a Sentinel that watches several masters: the name of one
     #[arg(long, value_name = "NAME")]
@@ -91,6 +99,10 @@ pub struct RedisOptions {
 }
 
 impl RedisOptions {
+    /// The same with the value of `--overwrite`.
+    pub fn with_overwrite(&self, overwrite: bool) -> RedisOptions {
+        RedisOptions { overwrite, ..self.clone() }
+    }
     fn pattern(&self) -> &[u8] {
         self.pattern.as_ref().map_or(b"*", |pattern| pattern.as_bytes())
     }
@@ -127,74 +139,28 @@ fn announce(source: &Source, target: &Target) {
 }
 
 /// Runs the command, and returns its exit status.
-pub fn run(url: &Path, options: &RedisOptions, at: &KeysOptions) -> u8 {
-    let address = match Address::parse(&url.to_string_lossy(), options) {
-        Ok(address) => address,
+pub fn run(url: &Path, options: &RedisOptions, to: &TargetOptions) -> u8 {
+    let parsed = Address::parse(&url.to_string_lossy(), options).and_then(|address| {
+        let beyond = || format!("Kvorum has no database {}: name another with --keyspace", address.database);
+        Ok((to.or(to.keyspace.or(address.database.try_into().ok()).ok_or_else(beyond)?), address))
+    });
+    let (at, address) = match &parsed {
+        Ok((at, address)) => (at, address),
         Err(why) => {
             complain(why);
             return MISTAKE;
         }
     };
     let (status, said) = match options.verify {
-        true => compare(&address, options, at),
-        false if options.follow => follow::run(&address, options, at),
-        false => import(&address, options, at),
+        true => compare(address, options, at),
+        false if options.follow => follow::run(address, options, at),
+        false => once::run(address, options, at),
     }
     .unwrap_or_else(|why| {
         (NOT_DONE, format!("nothing was {}: {why}", if options.verify { "verified" } else { "imported" }))
     });
     complain(said);
     status
-}
-
-fn import(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result<(u8, String), String> {
-    let (client, began) = (Client::of_keys(at), Instant::now());
-    let target = Target::ask(&client)?;
-    let mut source = Source::open(address, &target, at.keyspace)?;
-    source.check_is_loaded()?;
-    announce(&source, &target);
-    // A user that may only write cannot ask.
-    if !options.overwrite && has_keys(&client) == Ok(true) {
-        warn(format!(
-            "keyspace {} is not empty: it has keys already, and those of the source replace any of the same name, also newer ones",
-            at.keyspace
-        ));
-    }
-    let mut progress = Progress::new(options.pattern.is_none().then(|| source.key_count()).flatten());
-    let is_lost = AtomicBool::new(false);
-    let (findings, ended) = std::thread::scope(|scope| {
-        let mut loader = Loader::open(scope, at, &is_lost);
-        let mut copy = copy::Copy { target: &target, loader: &mut loader, progress: &mut progress };
-        let read = source.servers.iter_mut().try_for_each(|server| copy.all(server, options.pattern()));
-        let (findings, written) = loader.finish();
-        (findings, read.and(written).and_then(|()| source.check_masters()))
-    });
-    let (read, left_out) = (progress.finish(), findings.count());
-    let details = if left_out > 0 {
-        format!("; {} not, or not completely:{findings}", keys(left_out))
-    } else {
-        String::new()
-    };
-    Ok(match ended {
-        Ok(()) => {
-            let (copied, seconds) = (read.saturating_sub(left_out), began.elapsed().as_secs_f64());
-            let said =
-                format!("{} copied to keyspace {} in {seconds:.1} s{details}", keys(copied), at.keyspace);
-            match functions::copy(&source, &at.admin, &Default::default()) {
-                Ok(_) => (if left_out == 0 { DONE } else { PARTLY }, said),
-                Err(why) => (PARTLY, format!("{said}\n{why}")),
-            }
-        }
-        Err(why) => (
-            PARTLY,
-            format!(
-                "the import is INCOMPLETE: {why}\nKeyspace {} holds only a part of the source, and a collection may lack \
-                 elements. Run the same command again. It had read {}{details}",
-                at.keyspace,
-                keys(read)
-            ),
-        ),
-    })
 }
 
 fn compare(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result<(u8, String), String> {
@@ -226,7 +192,7 @@ fn compare(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
         (Ok(()), different) => (NOT_DONE, format!("the sides differ in {}:{findings}", keys(different))),
         (Err(why), _) => (NOT_DONE, format!("the comparison is INCOMPLETE: {why}{findings}")),
     };
-    Ok(match functions::compare(&source, &at.admin) {
+    Ok(match functions::compare(&source, options, &at.admin) {
         Ok(()) => (status, said),
         Err(why) if status == DONE => (NOT_DONE, format!("the keys are equal, but {why}")),
         Err(why) => (status, format!("{said}\n{why}")),

@@ -100,6 +100,15 @@ impl Row {
             Err(why) => Err(why),
         }
     }
+    /// In a row of an export: how many elements the earlier rows of its collection have.
+    pub fn offset(&self) -> u64 {
+        let is_part = self.value("elements") == Ok(Some(&Value::Other));
+        if let (true, Ok(Some(Value::Number(offset)))) = (is_part, self.value("offset")) {
+            offset.parse().unwrap_or(0)
+        } else {
+            0
+        }
+    }
     fn collection_kind(&self) -> Result<Kind, String> {
         let name = self.column("type")?;
         Kind::named(name.as_bytes())

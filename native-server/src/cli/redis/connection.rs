@@ -71,6 +71,8 @@ pub struct Connection {
     pub address: Address,
     /// The reply to `INFO server`.
     pub info: Reply,
+    /// How many sockets it has opened.
+    pub socket_count: u64,
     /// `None` while it is closed.
     wire: Option<Wire>,
     out: Vec<u8>,
@@ -114,6 +116,7 @@ impl Connection {
         let mut connection = Connection {
             address: address.clone(),
             info: Reply::Nil,
+            socket_count: 1,
             wire,
             out: Vec::new(),
             ends: Vec::new(),
@@ -189,7 +192,7 @@ impl Connection {
         if new.run_id() != self.run_id() {
             return Err(format!("the source {} has restarted", self.address));
         }
-        self.wire = new.wire;
+        (self.wire, self.socket_count) = (new.wire, self.socket_count + 1);
         self.exchange().map_err(|error| self.address.failure(&error))
     }
     /// One attempt. After a failure the socket is closed, and the commands are kept.

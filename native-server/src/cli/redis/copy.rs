@@ -6,8 +6,9 @@ use super::elements::{PAGE_BYTES, Pages};
 use super::error_reply::Cause;
 use super::groups;
 use super::large_keys::LARGE_BYTES;
+use super::long_list::Spool;
 use super::progress::Progress;
-use super::server::{Scan, Server, kind_named};
+use super::server::{Server, is_expiring, kind_named};
 use crate::api::collection::runs_of;
 use crate::api::entry::Entry;
 use crate::cli::exit::complain;
@@ -43,6 +44,8 @@ pub struct Copy<'a> {
     pub target: &'a Target,
     pub loader: &'a mut Loader,
     pub progress: &'a mut Progress,
+    /// The source reports each key that changes, and that is copied again. So a torn copy does no harm.
+    pub is_tracked: bool,
 }
 
 /// Cuts items with their sizes into groups of about [`GROUP_BYTES`].
@@ -62,14 +65,6 @@ fn groups_of<T>(items: Vec<(T, usize)>) -> Vec<Vec<T>> {
 }
 
 impl Copy<'_> {
-    /// All keys of the server that match.
-    pub fn all(&mut self, server: &mut Server, pattern: &[u8]) -> Result<(), String> {
-        let mut scan = Scan::new(pattern);
-        while let Some(keys) = scan.next(server)? {
-            self.page(server, keys)?;
-        }
-        scan.check_count(server).map(drop)
-    }
     fn leave_out(&mut self, key: &[u8], reason: &str) {
         self.loader.findings.note(key, reason);
         self.progress.add(1);
@@ -211,6 +206,12 @@ impl Copy<'_> {
                         let why = why.trim_start_matches("not done: ");
                         self.leave_out(&key, &format!("type {}, but {why} (see --keyspace)", kind.name()));
                     }
+                    None if kind == Kind::List
+                        && matches!(replies[1], Reply::Integer(_))
+                        && bytes <= GROUP_BYTES =>
+                    {
+                        collections.push((Pages::of_whole_list(key, expires_at_ms), bytes));
+                    }
                     None => collections.push((
                         Pages::new(key, kind, expires_at_ms, bytes < PAGE_BYTES),
                         bytes.min(PAGE_BYTES),
@@ -243,12 +244,19 @@ impl Copy<'_> {
         seen: &mut Seen,
     ) -> Result<Result<(), String>, String> {
         let (mut next, mut lacks, mut has_ends) = (Some(first), Ok(()), false);
-        let mut bytes = 0;
+        let (mut bytes, mut page_count) = (0, 0);
         while let Some(reply) = next.take() {
             let mut elements = match pages.elements_in(&reply) {
                 Ok(elements) => elements,
                 Err(why) => return Ok(Err(why)),
             };
+            if pages.kind == Kind::List && pages.has_more() && !self.is_tracked {
+                return match Spool::read(&mut server.connection, pages)? {
+                    Ok(spool) => spool.drain(|entry| self.loader.push(entry)).map(Ok),
+                    Err(why) => Ok(Err(why)),
+                };
+            }
+            page_count += 1;
             bytes += elements.iter().flatten().map(|word| WORD_BYTES + word.len()).sum::<usize>();
             let ends = self.field_ends(server, pages, &elements)?.unwrap_or_else(|why| {
                 lacks = Err(format!("the hash was copied, but {why}"));
@@ -269,6 +277,14 @@ impl Copy<'_> {
         }
         seen.large.extend((bytes >= LARGE_BYTES).then(|| pages.key.clone()));
         if pages.kind != Kind::Stream {
+            // A scan of a key that has gone ends like any other.
+            if page_count > 1
+                && !self.is_tracked
+                && server.connection.ask([b"TYPE", &pages.key[..]])?.text() == b"none"
+                && !is_expiring(pages.expires_at_ms, self.target.now_ms())
+            {
+                return Ok(Err("it was deleted while it was read, and the cluster has a part of it".into()));
+            }
             return Ok(lacks);
         }
         let info = server.connection.ask([b"XINFO", &b"STREAM"[..], &pages.key])?;

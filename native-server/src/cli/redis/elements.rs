@@ -1,5 +1,5 @@
-//! Reads one collection of the source page by page, and cuts the pages into the parts that `/bulk` takes. The first part replaces the
-//! key, so an import that is run again doubles nothing.
+//! Reads one collection of the source page by page, and cuts the pages into the parts that `/bulk` takes. Only the first part creates or
+//! replaces the key, so an import that is run again doubles nothing.
 
 use super::connection::{Connection, Reply};
 use crate::api::collection::Part;
@@ -14,12 +14,14 @@ pub const PAGE_BYTES: usize = 256 << 10;
 const PAGE_COUNT_MAX: usize = 1_024;
 /// The first page of a collection that may have large elements.
 const PAGE_COUNT_FIRST: usize = 4;
+/// The first page of a list that takes little memory at the source. One reply is of one moment, whatever changes.
+const LIST_COUNT_FIRST: usize = 250_000;
 
 /// A collection that is being read.
 pub struct Pages {
     pub key: Bytes,
     pub kind: Kind,
-    expires_at_ms: u64,
+    pub expires_at_ms: u64,
     /// That of a scan, or the next id of a stream. `None` after the last page.
     cursor: Option<String>,
     /// Elements so far.
@@ -34,6 +36,18 @@ impl Pages {
         let cursor = Some(if kind == Kind::Stream { "-" } else { "0" }.into());
         let count = if is_small { PAGE_COUNT_MAX } else { PAGE_COUNT_FIRST };
         Pages { key, kind, expires_at_ms, cursor, offset: 0, count }
+    }
+    /// For a list that probably fits into one reply.
+    pub fn of_whole_list(key: Bytes, expires_at_ms: u64) -> Pages {
+        Pages { count: LIST_COUNT_FIRST, ..Pages::new(key, Kind::List, expires_at_ms, false) }
+    }
+    /// The same collection from its start.
+    pub fn restarted(&self) -> Pages {
+        Pages { count: self.count, ..Pages::new(self.key.clone(), self.kind, self.expires_at_ms, false) }
+    }
+    /// Whether a page follows the last one that was read.
+    pub fn has_more(&self) -> bool {
+        self.cursor.is_some()
     }
     /// Pushes the command for the next page; false if there is none.
     pub fn request(&self, connection: &mut Connection) -> bool {

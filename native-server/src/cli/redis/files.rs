@@ -46,6 +46,8 @@ pub struct Files {
     pub superseded: Vec<Dataset>,
     /// What may have data too: further files of a Redis beside those, and folders among those of shards.
     pub others: Vec<PathBuf>,
+    /// The user has named a folder, and so all that is in it.
+    pub is_folder: bool,
 }
 
 fn unreadable(path: &Path) -> impl Fn(io::Error) -> String {
@@ -263,7 +265,7 @@ impl Files {
                 let paths = below.into_iter().flat_map(|below| below.datasets).map(|it| it.path);
                 files.others.extend(paths.filter(|path| files.datasets.iter().all(|it| it.path != *path)));
             } else {
-                let Files { datasets, superseded, others } = below?;
+                let Files { datasets, superseded, others, .. } = below?;
                 files.others.extend(if datasets.is_empty() { vec![folder.clone()] } else { others });
                 files.datasets.extend(datasets);
                 files.superseded.extend(superseded);
@@ -274,7 +276,7 @@ impl Files {
 
     fn of_server(aofs: Vec<Dataset>, dumps: Vec<Dataset>) -> Files {
         let (datasets, superseded) = if aofs.is_empty() { (dumps, Vec::new()) } else { (aofs, dumps) };
-        Files { datasets, superseded, others: Vec::new() }
+        Files { datasets, superseded, ..Files::default() }
     }
 
     /// What the user means by this path. `None` if it is neither a folder nor a file of a Redis.
@@ -287,7 +289,7 @@ impl Files {
                     "{} is a folder, and has no dump (.rdb) and no AOF of a Redis",
                     path.display()
                 )),
-                false => Ok(Some(files)),
+                false => Ok(Some(Files { is_folder: true, ..files })),
             };
         }
         let is_named = EXTENSIONS.iter().any(|extension| has_extension(path, extension));

@@ -15,7 +15,7 @@ use super::server::Scan;
 use super::source::Source;
 use super::tracking::{Interruption, Mark, Tracking};
 use super::verify::Comparison;
-use super::{RedisOptions, announce, functions, groups, warn};
+use super::{RedisOptions, announce, functions, groups, resume, warn};
 use crate::api::entry::Entry;
 use crate::cli::client::Client;
 use crate::cli::exit::{DONE, PARTLY, complain};
@@ -25,7 +25,6 @@ use crate::cli::options::KeysOptions;
 use bytes::Bytes;
 use kvorum_core::base::glob_matches;
 use signal_hook::consts::SIGINT;
-use signal_hook::iterator::Signals;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::thread::sleep;
@@ -41,10 +40,13 @@ const CHECK_EVERY: Duration = Duration::from_secs(5);
 const QUIET_MIN: Duration = Duration::from_secs(1);
 /// Sessions in a row that may break before their scan has ended.
 const BREAK_COUNT_MAX: u32 = 5;
+const OTHERS_ADVICE: &str = "A key that only the cluster has was deleted at the source, or written here. If none of them is \
+    needed, delete them, or give --overwrite, which does that";
 
 /// What all sessions share.
 struct Follower<'a> {
     address: &'a Address,
+    options: &'a RedisOptions,
     pattern: &'a [u8],
     at: &'a KeysOptions,
     client: Client,
@@ -57,13 +59,14 @@ struct Follower<'a> {
 
 /// Returns the exit status and the last message. After an error nothing has been written.
 pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Result<(u8, String), String> {
-    let (stopped_at, client, keyspace) = (watch_signals()?, Client::of_keys(at), at.keyspace);
+    let (stopped_at, client, keyspace) = (watch_signals(options)?, Client::of_keys(at), at.keyspace);
     let target = Target::ask(&client)?;
     if !target.may_delete {
         return Err("--follow deletes keys, and this user of the cluster may not run DEL".into());
     }
     let mut follower = Follower {
         address,
+        options,
         pattern: options.pattern(),
         at,
         client,
@@ -75,12 +78,14 @@ pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
         follower.connect(&[]).map_err(|(Interruption::Broken(why) | Interruption::Fatal(why))| why)?;
     source.check_is_loaded()?;
     let has_keys = has_keys(&follower.client)?;
-    if has_keys && !options.overwrite {
+    if has_keys && !options.overwrite && !options.resume {
         return Err(format!(
-            "keyspace {keyspace} is not empty. With --overwrite its keys are replaced, and those that the source lacks are deleted"
+            "keyspace {keyspace} is not empty. Name an empty one with --keyspace, or go on with an interrupted import by \
+             --resume. With --overwrite its keys are replaced, and those that the source lacks are DELETED"
         ));
     }
     if has_keys
+        && options.overwrite
         && !source.has_keys(follower.pattern)?
         && follower.own_keys().any(|page| page != Ok(Vec::new()))
     {
@@ -92,29 +97,28 @@ pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
     }
     announce(&source, &follower.target);
     // They are copied again at the end. This tells of a refusal while the writers still run.
-    follower.libraries =
-        functions::copy(&source, &at.admin, &Codes::new()).inspect_err(|why| warn(why)).unwrap_or_default();
+    follower.libraries = functions::copy(&source, options, &at.admin, &Codes::new())
+        .inspect_err(|why| warn(why))
+        .unwrap_or_default();
     Ok(follower.follow(source, tracking, has_keys).unwrap_or_else(|why| {
-        let advice = "keeps what was copied. If the source has the data that you want, run this again with --overwrite";
-        (PARTLY, format!("the import is INCOMPLETE: {why}\nKeyspace {keyspace} {advice}"))
+        let kept = format!(
+            "Keyspace {keyspace} keeps what was copied. Check that the source has the data that you want"
+        );
+        (PARTLY, format!("the import is INCOMPLETE: {why}\n{kept}. {}", resume::advice(options)))
     }))
 }
 
-fn watch_signals() -> Result<Arc<OnceLock<Instant>>, String> {
-    let mut signals = Signals::new([SIGINT]).map_err(|error| format!("SIGINT cannot be caught: {error}"))?;
+fn watch_signals(options: &RedisOptions) -> Result<Arc<OnceLock<Instant>>, String> {
     let stopped_at = Arc::new(OnceLock::new());
     let first = stopped_at.clone();
-    std::thread::spawn(move || {
-        for _ in signals.forever() {
-            if first.set(Instant::now()).is_ok() {
-                complain("finishing; another Ctrl-C gives up");
-            // `timeout` and `sudo` can pass one signal on twice.
-            } else if first.wait().elapsed() > Duration::from_millis(200) {
-                complain("the import is INCOMPLETE: it was interrupted. Run it again with --overwrite");
-                std::process::exit(PARTLY.into());
-            }
+    resume::watch_signals(options, move |signal| {
+        if signal == SIGINT && first.set(Instant::now()).is_ok() {
+            complain("finishing; another Ctrl-C gives up");
+            return false;
         }
-    });
+        // `timeout` and `sudo` can pass one signal on twice.
+        signal != SIGINT || first.wait().elapsed() > Duration::from_millis(200)
+    })?;
     Ok(stopped_at)
 }
 
@@ -167,7 +171,7 @@ impl Follower<'_> {
                 };
                 session.copy_all()?;
                 if has_keys {
-                    session.delete_others()?;
+                    session.settle_others()?;
                 }
                 // Once the writers wait, it must come to an end.
                 if self.stopped_at.get().is_none() {
@@ -213,7 +217,8 @@ impl Session<'_> {
             self.streams.remove(key);
         }
         let (progress, mut all_gone) = (&mut Progress::silent(), Vec::new());
-        let mut copy = Copy { target: &self.follower.target, loader: &mut self.loader, progress };
+        let mut copy =
+            Copy { target: &self.follower.target, loader: &mut self.loader, progress, is_tracked: true };
         for (server, keys) in self.source.route(keys, |key| key) {
             let Seen { gone, streams, large } = copy.page(server, keys.clone())?;
             self.large.on_copied(&keys, large);
@@ -280,17 +285,27 @@ impl Session<'_> {
         self.lag.set_unscanned(Some(0));
         self.copy_and_flush(Vec::new())
     }
-    /// Deletes the keys of the cluster that the source lacks.
-    fn delete_others(&mut self) -> Result<(), Interruption> {
-        let mut count = 0;
+    /// Deletes the keys of the cluster that the source lacks. With `--resume` it only names them, for they may be somebody else's.
+    fn settle_others(&mut self) -> Result<(), Interruption> {
+        let (mut count, mut kept) = (0, Findings::default());
         for page in self.follower.own_keys() {
             let others = self.source.filter(page?, "EXISTS", |_, reply| *reply != Reply::Integer(1))?;
-            count += others.len() as u64;
-            self.copy(others)?;
+            if self.follower.options.resume {
+                others.iter().for_each(|key| kept.note(key, ONLY_IN_CLUSTER));
+            } else {
+                count += others.len() as u64;
+                self.copy(others)?;
+            }
             self.round_if_due()?;
         }
         if count > 0 {
             self.lag.tell(format!("deleted {} that the source lacks", keys(count)));
+        }
+        if kept.count() > 0 {
+            self.lag.tell(format!(
+                "warning: the sides will differ in {}:{kept}\n{OTHERS_ADVICE}",
+                keys(kept.count())
+            ));
         }
         Ok(())
     }
@@ -355,7 +370,8 @@ impl Session<'_> {
     }
     /// Catches up with a source whose writers have stopped, and verifies.
     fn finish(mut self) -> Result<(u8, String), Interruption> {
-        let (stopped_at, keyspace) = (*self.follower.stopped_at.wait(), self.follower.at.keyspace);
+        let Follower { options, at, libraries, .. } = self.follower;
+        let (stopped_at, keyspace) = (*self.follower.stopped_at.wait(), at.keyspace);
         self.source.check_masters()?;
         // Kvorum's answer to a ping can pass the reports of other nodes.
         if self.source.servers[0].is_kvorum {
@@ -375,7 +391,7 @@ impl Session<'_> {
             let count = keys(findings.count());
             return Ok((PARTLY, format!("{count} not copied, or not completely:{findings}\n{refusal}")));
         }
-        if let Err(why) = functions::copy(self.source, &self.follower.at.admin, &self.follower.libraries) {
+        if let Err(why) = functions::copy(self.source, options, &at.admin, libraries) {
             return Ok((PARTLY, format!("{why}\n{refusal}")));
         }
         complain(format!("caught up in {:.1} s; verifying", stopped_at.elapsed().as_secs_f64()));
@@ -397,7 +413,11 @@ impl Session<'_> {
                 ),
             ),
             different => {
-                let advice = "Run this again with --overwrite. After Ctrl-C, neither side may take writes or evict keys";
+                let mut advice = "After Ctrl-C, neither side may take writes or evict keys".to_owned();
+                if findings.count_of(ONLY_IN_CLUSTER) > 0 {
+                    advice += &format!(".\n{OTHERS_ADVICE}");
+                }
+                advice += &format!(".\n{}", resume::advice(options));
                 (PARTLY, format!("the sides differ in {}:{findings}\n{refusal} {advice}", keys(different)))
             }
         })

@@ -1,30 +1,42 @@
 //! Copies and compares the function libraries of the source. They belong to no database, and have no key for `--match`.
 
+use super::address::Address;
 use super::connection::{Connection, Reply};
 use super::error_reply::Cause;
 use super::source::Source;
-use super::warn;
+use super::{RedisOptions, warn};
 use crate::cli::exit::complain;
 use crate::cli::libraries::{self, Codes, counted};
 use crate::cli::options::AdminOptions;
 use bytes::Bytes;
 
-/// Returns the libraries of all masters, or `None` if one does not tell them. That is no failure: many servers are
-/// older than functions, and hosted ones forbid the command.
-fn read(source: &Source) -> Option<Codes> {
+/// Returns those of one server. One that is older than functions has none.
+fn list(address: &Address) -> Result<Reply, String> {
+    // A proxy may hang up on a command that it does not know, so this one has a connection of its own.
+    let ask = |command: &str| Connection::open(address)?.ask(command.split(' '));
+    let listed = match ask("FUNCTION LIST WITHCODE") {
+        Ok(listed @ Reply::Array(_)) => return Ok(listed),
+        other => other,
+    };
+    match (ask("INFO memory")?.line("number_of_libraries"), listed) {
+        (Some("0"), _) => Ok(Reply::Nil),
+        (None, Ok(refusal)) if !refusal.fails_as(Cause::Forbidden) => Ok(Reply::Nil),
+        (_, listed) => Err(listed?.refusal()),
+    }
+}
+
+/// Returns the libraries of all masters.
+fn read(source: &Source) -> Result<Codes, String> {
     let (mut codes, mut differing) = (Codes::new(), Codes::new());
-    let left_out = |why: &str| warn(format!("function libraries are left out, if there are any: {why}"));
+    let unknown = |why| {
+        format!(
+            "the source's function libraries are unknown: {why}. Let its user run FUNCTION LIST, or give --without-functions"
+        )
+    };
     for server in &source.servers {
-        // A proxy may hang up on a command that it does not know, so this one has a connection of its own.
-        let connection = Connection::open(&server.connection.address).map_err(String::from);
-        let reply = connection.and_then(|mut it| it.ask(["FUNCTION", "LIST", "WITHCODE"]));
-        let reply = reply.inspect_err(|why| left_out(why)).ok()?;
-        if reply.fails_as(Cause::Forbidden) {
-            left_out("the source's user may not run FUNCTION LIST");
-        }
-        let Reply::Array(listed) = reply else { return None };
+        let listed = list(&server.connection.address).map_err(unknown)?;
         for (name, code) in
-            listed.iter().filter_map(|it| it.field("library_name").zip(it.field("library_code")))
+            listed.items().iter().filter_map(|it| it.field("library_name").zip(it.field("library_code")))
         {
             let (name, code) = (name.string(), Bytes::copy_from_slice(code.text()));
             if *codes.entry(name.clone()).or_insert(code.clone()) != code {
@@ -32,12 +44,11 @@ fn read(source: &Source) -> Option<Codes> {
             }
         }
     }
-    if let Some(names) = names_of(&differing) {
-        warn(format!(
-            "the masters have different code for function libraries, and the first one's counts: {names}"
-        ));
-    }
-    Some(codes)
+    names_of(&differing).map_or(Ok(codes), |names| {
+        Err(format!(
+            "the masters have different code for function libraries: {names}. Load the same on all, or give --without-functions"
+        ))
+    })
 }
 
 fn names_of(codes: &Codes) -> Option<String> {
@@ -45,26 +56,51 @@ fn names_of(codes: &Codes) -> Option<String> {
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-/// Copies them, and returns them. Those of an `earlier` copy are deleted if the source has them no more. `Err` says which
-/// are left out.
-pub fn copy(source: &Source, admin: &AdminOptions, earlier: &Codes) -> Result<Codes, String> {
-    let Some(codes) = read(source) else { return Ok(Codes::new()) };
+/// Copies them, and returns them. Those of an `earlier` copy are deleted if the source has them no more. Any other that the cluster
+/// has is replaced only with `--overwrite`. `Err` says which are left out.
+pub fn copy(
+    source: &Source,
+    options: &RedisOptions,
+    admin: &AdminOptions,
+    earlier: &Codes,
+) -> Result<Codes, String> {
+    if options.without_functions {
+        return Ok(Codes::new());
+    }
+    let mut codes = read(source)?;
     for name in earlier.keys().filter(|name| !codes.contains_key(*name)) {
         let deleted = libraries::delete(admin, name);
         deleted
             .map_err(|why| format!("the function library {} was not deleted: {why}", name.escape_debug()))?;
     }
+    let mut kept = Codes::new();
+    if !options.overwrite && !codes.is_empty() {
+        let own =
+            libraries::list(admin).map_err(|why| format!("function libraries were not copied: {why}"))?;
+        let is_other = |name: &String, code: &mut Bytes| {
+            own.get(name).is_some_and(|own| own != code && earlier.get(name) != Some(own))
+        };
+        kept.extend(codes.extract_if(.., is_other));
+    }
     libraries::load(admin, &codes).map_err(|why| format!("function libraries were not copied:{why}"))?;
     if !codes.is_empty() {
         complain(format!("{} copied", counted(codes.len())));
     }
-    Ok(codes)
+    names_of(&kept).map_or(Ok(codes), |names| {
+        Err(format!(
+            "the cluster has other code for these function libraries, and keeps it: {names}. FUNCTION DELETE makes room for \
+             the source's, and --without-functions leaves all out"
+        ))
+    })
 }
 
 /// `Err` names those that the cluster lacks, or has with other code. More get only a warning, for they may be of another
 /// source.
-pub fn compare(source: &Source, admin: &AdminOptions) -> Result<(), String> {
-    let Some(mut codes) = read(source) else { return Ok(()) };
+pub fn compare(source: &Source, options: &RedisOptions, admin: &AdminOptions) -> Result<(), String> {
+    if options.without_functions {
+        return Ok(());
+    }
+    let mut codes = read(source)?;
     let mut own = match libraries::list(admin) {
         Err(_) if codes.is_empty() => return Ok(()),
         own => own.map_err(|why| format!("the function libraries were not compared: {why}"))?,

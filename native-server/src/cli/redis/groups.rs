@@ -149,6 +149,8 @@ pub fn copy(
 pub enum Check {
     Counters(Row),
     Groups(Vec<Row>),
+    /// Of those rows, only the last ids that were delivered.
+    Delivered(Vec<Row>),
     Consumers(Vec<Row>),
     Pending(Vec<Row>),
 }
@@ -184,6 +186,14 @@ impl Check {
         )));
         checks
     }
+    /// What is left of it if the cluster may lack the later rows of the stream.
+    pub fn for_part(self) -> Option<Check> {
+        match self {
+            Check::Counters(_) => None,
+            Check::Groups(rows) => Some(Check::Delivered(rows)),
+            other => Some(other),
+        }
+    }
     /// Whether the reply about this key fits, and what is said otherwise. It may ask the source for more.
     pub fn judge(
         &self,
@@ -211,6 +221,10 @@ impl Check {
                         };
                 }
                 (is_equal, "the consumer groups differ")
+            }
+            Check::Delivered(ours) => {
+                let theirs: HashSet<Row> = items.map(|it| group_row(it)[..3].to_vec()).collect();
+                (ours.iter().all(|row| theirs.contains(&row[..3])), "the consumer groups differ")
             }
             Check::Consumers(ours) => {
                 let theirs: HashSet<_> = items.map(|it| word_of(it.field("name"))).collect();

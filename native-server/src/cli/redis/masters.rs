@@ -49,10 +49,8 @@ pub fn connect(address: &Address) -> Result<Connection, String> {
 pub struct Masters {
     /// That of each slot.
     pub slots: Vec<Endpoint>,
-    /// Such a master has keys while its first slot is on its way to it.
+    /// Such a master has keys while its first slot is on its way to it. One that is missing here is then found by a redirection.
     pub without_slots: BTreeSet<Endpoint>,
-    /// Why some of those may be missing.
-    pub warnings: Vec<String>,
 }
 
 impl Masters {
@@ -60,11 +58,6 @@ impl Masters {
         // In this order, a master that gets its first slot between the two is in both.
         let nodes = connection.ask(["CLUSTER", "NODES"])?;
         let mut masters = Masters { slots: slots_of(connection)?, ..Masters::default() };
-        if let Reply::Error(why) = &nodes {
-            masters.warnings.push(format!(
-                "the source refuses CLUSTER NODES, so keys on their way to a new master would be missed: {why}"
-            ));
-        }
         let uses_names = masters.slots[0].0.parse::<IpAddr>().is_err();
         for line in nodes.string().lines() {
             let words: Vec<&str> = line.split(' ').collect();
@@ -76,13 +69,9 @@ impl Masters {
             }
             // `IP:PORT@BUS[,HOSTNAME]`
             let name = place.split(',').nth(1).filter(|name| uses_names && !name.is_empty());
-            match place.split('@').next().and_then(|text| endpoint_in(text, &connection.address)) {
-                Some((host, port)) if !has("fail") && !has("noaddr") => {
-                    masters.without_slots.insert((name.map_or(host, Into::into), port));
-                }
-                _ => masters
-                    .warnings
-                    .push(format!("the master {place:?} has no slots and is down, so it is left out")),
+            let endpoint = place.split('@').next().and_then(|text| endpoint_in(text, &connection.address));
+            if let Some((host, port)) = endpoint.filter(|_| !has("fail") && !has("noaddr")) {
+                masters.without_slots.insert((name.map_or(host, Into::into), port));
             }
         }
         Ok(masters)

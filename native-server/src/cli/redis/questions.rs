@@ -33,6 +33,8 @@ enum Expected {
 pub struct Questions<'a> {
     server: &'a mut Server,
     target: &'a Target,
+    /// It asks only whether the source has what the cluster has of a collection.
+    allows_parts: bool,
     asked: Vec<(Bytes, Expected)>,
     /// When the keys expire in the cluster; 0 for never.
     ends: HashMap<Bytes, u64>,
@@ -51,10 +53,11 @@ fn score_in(text: &[u8]) -> Option<f64> {
 }
 
 impl<'a> Questions<'a> {
-    pub fn new(server: &'a mut Server, target: &'a Target) -> Questions<'a> {
+    pub fn new(server: &'a mut Server, target: &'a Target, allows_parts: bool) -> Questions<'a> {
         Questions {
             server,
             target,
+            allows_parts,
             asked: Vec::new(),
             ends: HashMap::new(),
             uneven: Vec::new(),
@@ -93,6 +96,11 @@ impl<'a> Questions<'a> {
         let page: Page = serde_json::from_slice(value)
             .map_err(|error| format!("the node's answer cannot be read: {error}"))?;
         let command = ["STRLEN", "LLEN", "SCARD", "ZCARD", "HLEN", "XLEN"][kind.for_clients() as usize];
+        // The first part of an oversized string gives it its whole length.
+        if self.allows_parts && *kind != Kind::Chunked {
+            self.add_page(key, *kind, &page, 0);
+            return Ok(Some(page));
+        }
         if *kind == Kind::Hash && self.server.field_expiry.is_known {
             // A hash also ends with its last field.
             let mut ends = page.elements.iter().map(|words| end_of(&words.collect::<Vec<_>>()));
@@ -113,6 +121,9 @@ impl<'a> Questions<'a> {
     pub fn add_page(&mut self, key: &Bytes, kind: Kind, page: &Page, offset: usize) {
         if kind == Kind::Stream {
             for (command, rest, check) in Check::all_of(page) {
+                let Some(check) = (if self.allows_parts { check.for_part() } else { Some(check) }) else {
+                    continue;
+                };
                 self.add(
                     command,
                     key,
@@ -164,7 +175,7 @@ impl<'a> Questions<'a> {
             self.add("GETRANGE", key, &[from, to.as_bytes()], Expected::Reply(text(bytes), OTHER_VALUE));
             count += bytes.iter().map(|byte| i64::from(byte.count_ones())).sum::<i64>();
         }
-        if is_last {
+        if is_last && !self.allows_parts {
             self.add("BITCOUNT", key, &[], Expected::Reply(Reply::Integer(count), OTHER_VALUE));
         } else {
             self.bit_counts.insert(key.clone(), count);

@@ -56,7 +56,7 @@ fn describe(Dataset { path, form, head }: &Dataset) -> String {
 }
 
 fn explanation(
-    Files { datasets, superseded, others }: &Files,
+    Files { datasets, superseded, others, .. }: &Files,
     options: &RedisOptions,
     keyspace: u8,
 ) -> String {
@@ -91,7 +91,7 @@ fn explanation(
 }
 
 /// A word for the shell, whatever bytes it has.
-fn quoted(word: impl AsRef<OsStr>) -> Vec<u8> {
+pub fn quoted(word: impl AsRef<OsStr>) -> Vec<u8> {
     let pieces: Vec<&[u8]> = word.as_ref().as_bytes().split(|byte| *byte == b'\'').collect();
     [b"'", &pieces.join(&b"'\\''"[..])[..], b"'"].concat()
 }
@@ -131,7 +131,11 @@ fn loading(dataset @ Dataset { path, form, head }: &Dataset) -> Vec<u8> {
 }
 
 /// It runs in a subshell, so that it can also be pasted.
-fn script(Files { datasets, others, .. }: &Files, options: &RedisOptions, keyspace: u8) -> Vec<u8> {
+fn script(
+    Files { datasets, others, is_folder, .. }: &Files,
+    options: &RedisOptions,
+    keyspace: u8,
+) -> Vec<u8> {
     let fixed = include_str!("recipe.sh").lines().filter(|line| !line.starts_with('#'));
     let mut out = format!("(\n{}\n\n", fixed.collect::<Vec<_>>().join("\n")).into_bytes();
     out.extend(b"import_database() {\n  number=$1\n  shift\n  ");
@@ -143,26 +147,37 @@ fn script(Files { datasets, others, .. }: &Files, options: &RedisOptions, keyspa
         out.push(b' ');
         out.extend(quoted(word));
     }
-    out.extend(b" \"$@\"\n}\n\n");
+    if options.without_functions {
+        out.extend(b" --without-functions");
+    }
+    out.extend(b" --source-password-file \"$copy/password\" \"$@\"\n}\n\n");
     for (number, dataset) in (1..).zip(datasets) {
         out.extend([format!("load_{number}() {{\n").as_bytes(), &loading(dataset), b"}\n\n"].concat());
     }
-    out.extend((steps(datasets.len(), options.verify) + "finish\n").bytes());
+    out.extend((steps(datasets.len(), options) + "finish\n").bytes());
     if let Some(note) = not_included(others) {
         out.extend([b"printf '%s\\n' ", &quoted(note)[..], b" >&2\n"].concat());
+        // Who names one file has asked for no other.
+        if *is_folder {
+            out.extend(b"echo 'the move may be INCOMPLETE: unpack those, or move them away if they hold no keys' >&2; exit 3\n");
+        }
     }
     out.extend(b")\n");
     out
 }
 
 /// One server runs at a time. Shards are verified after the last import, which shows a key that one has replaced of another.
-fn steps(count: usize, only_verifies: bool) -> String {
+fn steps(count: usize, options: &RedisOptions) -> String {
+    let flags = match options {
+        RedisOptions { overwrite: true, .. } => " --overwrite",
+        RedisOptions { resume: true, .. } => " --resume",
+        _ => "",
+    };
     if count == 1 {
-        let import = if only_verifies { "" } else { "each_database\n" };
+        let import = if options.verify { String::new() } else { format!("each_database{flags}\n") };
         return format!("load_1\n{import}each_database --verify\n");
     }
     let step = |number: usize, flags: &str| format!("load_{number}; each_database{flags}; stop\n");
-    let imports = (1..=count).filter(|_| !only_verifies);
-    let imports = imports.map(|number| step(number, if number > 1 { " --overwrite" } else { "" }));
+    let imports = (1..=count).filter(|_| !options.verify).map(|number| step(number, flags));
     imports.chain((1..=count).map(|number| step(number, " --verify --subset"))).collect()
 }

@@ -3,13 +3,16 @@ set -eu
 port=${SOURCE_PORT:-6390} pid='' has_keys='' has_failed='' last_part=''
 copy=$(mktemp -d)
 trap 'stop; rm -rf "$copy"' EXIT
-trap 'exit 130' HUP INT TERM
+trap 'how_to_go_on; exit 130' HUP INT TERM
 
 start() {
   server=${SOURCE_SERVER:-$1}
   chmod -R u+w "$copy"
   : >"$copy/log"
-  "$server" --bind 127.0.0.1 --port "$port" --dir "$copy" --save '' --databases 1024 \
+  password=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
+  echo "$password" >"$copy/password"
+  echo "requirepass $password" >"$copy/settings"
+  "$server" "$copy/settings" --bind 127.0.0.1 --port "$port" --dir "$copy" --save '' --databases 1024 \
     --auto-aof-rewrite-percentage 0 "$2" "$3" >>"$copy/log" 2>&1 &
   pid=$!
   until grep -q 'Ready to accept connections' "$copy/log"; do
@@ -49,15 +52,20 @@ stop() {
 }
 
 each_database() {
-  info=$("${server%server}cli" -h 127.0.0.1 -p "$port" info keyspace)
+  info=$(REDISCLI_AUTH=$password "${server%server}cli" -h 127.0.0.1 -p "$port" info keyspace)
   for database in $(echo "$info" | sed -n 's/^db\([0-9]*\):.*/\1/p'); do
     has_keys=yes
     import_database "$database" "$@" || has_failed=yes
   done
 }
 
+how_to_go_on() {
+  echo 'Only this script starts its server. So give a flag such as --resume or --overwrite to the command that has printed' \
+    'the script, and run the new one. With --resume it goes on, and deletes no key' >&2
+}
+
 finish() {
   [ -n "$has_keys" ] || { echo "nothing was moved: $server has found no keys in the files" >&2; exit 1; }
-  [ -z "$has_failed" ] || { echo 'the move is INCOMPLETE: see the errors above' >&2; exit 1; }
+  [ -z "$has_failed" ] || { echo 'the move is INCOMPLETE: see the errors above' >&2; how_to_go_on; exit 1; }
   echo 'each database of the files is verified' >&2
 }

@@ -175,18 +175,33 @@ impl Scan<'_> {
         self.listed_count += keys.len() as u64;
         Ok(Some(keys.iter().filter_map(key_in).collect()))
     }
-    /// At its end: warns if a scan of all keys has listed another number than `DBSIZE` gives. False if keys may be unlisted.
-    pub fn check_count(self, server: &mut Server) -> Result<bool, String> {
-        let Some(before) = server.key_count.filter(|_| self.pattern == b"*") else { return Ok(true) };
+    /// At its end: compares the number of keys that a scan of all has listed with `DBSIZE`.
+    pub fn check_count(self, server: &mut Server) -> Result<Listed, String> {
+        let all = Listed { is_all: true, shortfall: None };
+        let Some(before) = server.key_count.filter(|_| self.pattern == b"*") else { return Ok(all) };
         let after = count_keys(&mut server.connection)?.unwrap_or(before);
-        if [before, after] != [self.listed_count; 2] {
-            warn(format!(
-                "the source {} has listed {}, but its DBSIZE was {before} before and is {after} now. Keys have come, gone or \
-                 expired meanwhile, or it does not list all",
-                server.connection.address,
-                keys(self.listed_count)
-            ));
+        let said = format!(
+            "the source {} has listed {}, but its DBSIZE was {before} before and is {after} now",
+            server.connection.address,
+            keys(self.listed_count)
+        );
+        let is_all = self.listed_count >= after;
+        // The `DBSIZE` of Kvorum is an estimate, and its scan fails rather than leave keys out.
+        if self.listed_count < before.min(after) && !server.is_kvorum {
+            let why = "It does not list all, or keys have come and gone meanwhile";
+            return Ok(Listed { is_all, shortfall: Some(format!("{said}. {why}")) });
         }
-        Ok(self.listed_count >= after)
+        if [before, after] != [self.listed_count; 2] {
+            warn(format!("{said}. Keys have come, gone or expired meanwhile"));
+        }
+        Ok(Listed { is_all, ..all })
     }
+}
+
+/// What the numbers of keys say of a scan.
+pub struct Listed {
+    /// It has listed at least as many as there are now.
+    pub is_all: bool,
+    /// The message, if it has listed fewer than there were at its start and at its end.
+    pub shortfall: Option<String>,
 }

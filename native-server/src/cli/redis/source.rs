@@ -16,7 +16,7 @@ const PROBE_STEP: usize = 256;
 /// All of them.
 pub struct Source {
     pub servers: Vec<Server>,
-    /// Why keys may be missed.
+    /// Why it may not be the source that the user means.
     pub warnings: Vec<String>,
     /// As the user gave it.
     address: Address,
@@ -55,15 +55,14 @@ impl Source {
         if !first.is_in_cluster {
             return Ok(Source { servers: vec![first], ..source });
         }
-        let mut masters = Masters::of(&mut first.connection)?;
+        let masters = Masters::of(&mut first.connection)?;
         source.routes =
             masters.slots.iter().map(|master| source.add(master, target)).collect::<Result<_, _>>()?;
         for master in &masters.without_slots {
-            if let Err(why) = source.add(master, target) {
-                masters.warnings.push(format!("a master without slots is left out: {why}"));
-            }
+            // It has keys only if a slot is on its way there, and `follow_redirections` fails then.
+            let _ = source.add(master, target);
         }
-        Ok(Source { warnings: std::mem::take(&mut masters.warnings), masters, ..source })
+        Ok(Source { masters, ..source })
     }
     /// The index of a server, which is added if it is new.
     fn add(&mut self, endpoint: &Endpoint, target: &Target) -> Result<usize, String> {
@@ -186,7 +185,8 @@ impl Source {
         others.remove(&self.address.database);
         let of_other = |number| {
             format!(
-                "database {number} of the source has keys, too: an address that ends in /{number} copies those"
+                "database {number} of the source has keys, too: an address that ends in /{number} copies those to the \
+                 database of that number"
             )
         };
         let of_replica = "the source is a replica, and may lack the last writes of its master";

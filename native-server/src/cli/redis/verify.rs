@@ -9,10 +9,11 @@ use super::progress::Progress;
 use super::questions::{OTHER_LENGTH, Questions};
 use super::server::{SKEW_MS_MAX, Scan, Server, is_expiring};
 use super::source::Source;
+use super::warn;
 use crate::api::collection::Page;
 use crate::api::entry::Entry;
 use crate::cli::client::{Answer, Client, patiently};
-use crate::cli::loading::{Findings, Target, entries_in, scan};
+use crate::cli::loading::{Findings, Target, look_up, request_for, scan};
 use crate::server::KEY_BYTES_MAX;
 use bytes::Bytes;
 use kvorum_core::base::{checksum, glob_matches};
@@ -22,9 +23,6 @@ use std::collections::HashSet;
 /// Random keys that are drawn from a server: always, and if its scan has listed fewer keys than it has.
 const SAMPLE_COUNT_MIN: usize = 32;
 const SAMPLE_COUNT_MAX: usize = 4_096;
-/// Keys, and bytes of keys, in a request to the cluster.
-const REQUEST_KEY_COUNT: usize = 512;
-const REQUEST_BYTES: usize = 1 << 20;
 /// Commands, and bytes of values, that the source gets at once. A full cache evicts keys to make room for its replies.
 const QUESTION_COUNT: usize = 10_000;
 const QUESTION_BYTES: usize = 512 << 10;
@@ -36,16 +34,8 @@ pub struct Comparison<'a> {
     pattern: &'a [u8],
     pub progress: Progress,
     pub findings: Findings,
-}
-
-/// The body of a request about the first keys, and how many those are.
-fn request_for(keys: &[Bytes]) -> (Vec<u8>, usize) {
-    let (mut body, mut count) = (Vec::new(), 0);
-    while count < keys.len().min(REQUEST_KEY_COUNT) && body.len() < REQUEST_BYTES {
-        Entry::new(keys[count].clone(), Kind::String, Bytes::new(), 0).write(&mut body);
-        count += 1;
-    }
-    (body, count)
+    /// A collection passes if the source has all its elements, and more.
+    pub allows_parts: bool,
 }
 
 /// Those that the cluster can have, and those that are too long.
@@ -56,7 +46,7 @@ fn split_by_length(keys: Vec<Bytes>) -> (Vec<Bytes>, Vec<Bytes>) {
 impl<'a> Comparison<'a> {
     pub fn new(client: &'a Client, target: &'a Target, pattern: &'a [u8]) -> Comparison<'a> {
         let (progress, findings) = (Progress::new(None), Findings::default());
-        Comparison { client, target, pattern, progress, findings }
+        Comparison { client, target, pattern, progress, findings, allows_parts: false }
     }
     /// Compares all keys. After each page it compares again those that `changed` returns.
     pub fn run<E: From<String>>(
@@ -102,7 +92,9 @@ impl<'a> Comparison<'a> {
                 visit(self, source, index, keys)?;
             }
             let server = &mut source.servers[index];
-            let count = if scan.check_count(server)? { SAMPLE_COUNT_MIN } else { SAMPLE_COUNT_MAX };
+            let listed = scan.check_count(server)?;
+            listed.shortfall.into_iter().for_each(warn);
+            let count = if listed.is_all { SAMPLE_COUNT_MIN } else { SAMPLE_COUNT_MAX };
             let keys = server.random_keys(count)?.filter(|key| glob_matches(self.pattern, key)).collect();
             self.find_missing(server, keys)?;
         }
@@ -115,11 +107,9 @@ impl<'a> Comparison<'a> {
             let (keys, too_long) = split_by_length(keys);
             self.note_missing(server, &too_long)?;
             let mut rest = &keys[..];
-            while let (body, count @ 1..) = request_for(rest) {
-                let answer = patiently(|| self.client.post("/lookup", &body))?;
-                let (asked, behind) =
-                    rest.split_at(answer.cursor.map_or(count, |done| count.min(done as usize)));
-                let entries = entries_in(answer.done()?)?;
+            while !rest.is_empty() {
+                let (count, entries) = look_up(self.client, rest)?;
+                let (asked, behind) = rest.split_at(count);
                 self.compare(server, &entries)?;
                 let found: HashSet<&Bytes> = entries.iter().map(|entry| &entry.key).collect();
                 let missing: Vec<Bytes> = asked.iter().filter(|key| !found.contains(key)).cloned().collect();
@@ -130,7 +120,8 @@ impl<'a> Comparison<'a> {
         Ok(())
     }
     fn compare(&mut self, server: &mut Server, entries: &[Entry]) -> Result<(), String> {
-        let (mut questions, mut unfinished, mut bytes) = (Questions::new(server, self.target), Vec::new(), 0);
+        let (mut questions, mut unfinished, mut bytes) =
+            (Questions::new(server, self.target, self.allows_parts), Vec::new(), 0);
         for entry in entries {
             let page = questions.add_key(entry)?;
             unfinished.extend(page.and_then(|page| Some((entry, page.elements.count(), Some(page.cursor?)))));
