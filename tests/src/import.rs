@@ -1,11 +1,15 @@
 //! Moves keys between a Redis and a node, with `kvorum import` and `kvorum export`.
 
-use crate::node::{Node, PATIENCE, binary, complaint, kvorum};
+use crate::node::{Node, PATIENCE, binary, complaint, free_address, kvorum};
 use crate::redis::Redis;
 use crate::wait::until;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
+use std::io::{Read, Write};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Command};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use tempfile::NamedTempFile;
 
 /// The flags of the cluster into which most tests import.
@@ -111,4 +115,34 @@ pub fn move_out(node: &Node, keyspace: &str, redis: &Redis) {
         "{output:?}"
     );
     import(&redis.url(), node, &["--keyspace", keyspace, "--verify"], 0, &[]);
+}
+
+/// Returns the address of a relay to a server. `hook` runs before the relay passes on bytes of a client that contain `word`, with the
+/// number of such times. So a test can change a key between two pages.
+pub fn tap(
+    behind: SocketAddr,
+    word: &'static str,
+    hook: impl Fn(usize) + Send + Sync + 'static,
+) -> SocketAddr {
+    let address = free_address();
+    let (listener, shared) = (TcpListener::bind(address).unwrap(), Arc::new((hook, AtomicUsize::new(0))));
+    std::thread::spawn(move || {
+        for mut near in listener.incoming().map(Result::unwrap) {
+            let (mut far, shared) = (TcpStream::connect(behind).unwrap(), shared.clone());
+            [&near, &far].iter().for_each(|socket| socket.set_nodelay(true).unwrap());
+            let (mut requests, mut replies) = (near.try_clone().unwrap(), far.try_clone().unwrap());
+            std::thread::spawn(move || std::io::copy(&mut replies, &mut near));
+            std::thread::spawn(move || {
+                let mut buffer = vec![0; 64 << 10];
+                while let count @ 1.. = requests.read(&mut buffer)? {
+                    if buffer[..count].windows(word.len()).any(|bytes| bytes == word.as_bytes()) {
+                        shared.0(shared.1.fetch_add(1, Ordering::SeqCst) + 1);
+                    }
+                    far.write_all(&buffer[..count])?;
+                }
+                far.shutdown(Shutdown::Both)
+            });
+        }
+    });
+    address
 }
