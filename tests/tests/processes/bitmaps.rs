@@ -51,6 +51,7 @@ fn a_bitmap_of_four_billion_bits_is_exported_backed_up_and_restored() {
     assert!(std::fs::metadata(&file).unwrap().len() < 40 * BIT_COUNT);
     let imported = Cluster::start(1, &FLAGS);
     converse(&mut client(&imported[0], "1"), "SETBIT seen 12345 1 => 0");
+    done(&["import", &file, "--exported", "--keyspace", "1", "--overwrite", "--admin", &imported[0].url()]);
     done(&["import", &file, "--exported", "--keyspace", "1", "--admin", &imported[0].url()]);
 
     done(&["backup", &backup, "--admin", &old[0].url()]);
@@ -89,7 +90,8 @@ fn a_bitmap_that_travels_as_one_value_is_stored_sparsely_again() {
     converse(&mut source, "SETBIT seen 9 1 => 0\nSETBIT seen 5000000 1 => 0\nSETBIT seen 8000000 0 => 0");
     converse(&mut source, "EXPIRE seen 9000 => 1");
     converse(&mut target, "SETBIT seen 9000000 1 => 0");
-    done(&["export", &file, "--admin", &url]);
+    done(&["export", &file, "--keyspace", "0", "--admin", &url]);
+    done(&["import", &file, "--exported", "--keyspace", "1", "--overwrite", "--admin", &url]);
     done(&["import", &file, "--exported", "--keyspace", "1", "--admin", &url]);
     for question in [["GET", "seen"], ["PEXPIRETIME", "seen"]] {
         assert!(source.ask(&question).unwrap() == target.ask(&question).unwrap(), "{question:?}");

@@ -250,7 +250,8 @@ fn an_export_has_all_types_and_importing_it_twice_doubles_nothing() {
 
     play(&mut target, "SET small:list other\n RPUSH large:hash other\n SADD small:set other");
     let import = ["import", text(&file), "--exported", "--admin", &url, "--keyspace", "2"];
-    done(&import);
+    done(&[&import[..], &["--overwrite"]].concat());
+    done(&[&import[..], &["--overwrite"]].concat());
     done(&import);
     // As when an import goes on at a line that it had written already.
     let lines = fs::read_to_string(&file).unwrap();
@@ -273,7 +274,10 @@ fn an_export_has_all_types_and_importing_it_twice_doubles_nothing() {
         (r#""key":"small:stream","type":"stream","elements":[["2-1","f","v"],["1-1","f","v"]]"#, "smaller"),
     ] {
         fs::write(&wrong, format!("{{{line}}}\n")).unwrap();
-        fails(&["import", text(&wrong), "--exported", "--admin", &url, "--keyspace", "2"], why);
+        fails(
+            &["import", text(&wrong), "--exported", "--admin", &url, "--keyspace", "2", "--overwrite"],
+            why,
+        );
     }
     assert_same(&mut source, &mut target);
 }

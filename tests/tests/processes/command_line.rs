@@ -305,7 +305,7 @@ fn an_import_that_loses_its_node_says_how_to_resume_and_that_works() {
 }
 
 #[test]
-fn an_export_warns_of_formulas_or_keeps_every_cell_text_for_a_spreadsheet() {
+fn an_export_has_formulas_only_if_told_so_or_keeps_every_cell_text_for_a_spreadsheet() {
     let cluster = Cluster::start(1, &["--partitions", "64"]);
     let node = &cluster[0];
     let (mut client, path) = (node.client(), cluster.root().join("all.csv"));
@@ -332,11 +332,10 @@ fn an_export_warns_of_formulas_or_keeps_every_cell_text_for_a_spreadsheet() {
     for (key, value) in pairs {
         assert_eq!(client.ask(&["SET", key, value]).unwrap(), Reply::ok());
     }
-    let (text, said) = export(&[]);
-    assert!(
-        text.contains("\n=2*3,+1,\n") && said.contains("4 cells") && said.contains("--for-spreadsheet"),
-        "{said}"
-    );
+    let refused = run(node, &["export", path]);
+    assert!(code(&refused) == 1 && complaint(&refused).contains("--for-spreadsheet"), "{refused:?}");
+    assert_eq!(std::fs::read_to_string(path).unwrap(), marked);
+    assert!(export(&["--raw-cells"]).0.contains("\n=2*3,+1,\n"));
     let (text, said) = export(&["--for-spreadsheet"]);
     assert!(!said.contains("warning"), "{said}");
     assert_eq!(client.ask(&["FLUSHALL"]).unwrap(), Reply::ok());

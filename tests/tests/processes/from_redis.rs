@@ -49,7 +49,7 @@ fn all_types_are_imported_and_every_difference_is_found() {
     let (mut source, mut target, node) = (redis.client(), client(&cluster[1], "1"), &cluster[0]);
     write_all_types(&mut source);
     // This user can change nothing.
-    play(&mut source, "ACL SETUSER reader on >p@ss/word ~* +@read +@connection +time");
+    play(&mut source, "ACL SETUSER reader on >p@ss/word ~* +@read +@connection +time +function|list");
     let url = format!("redis://reader:p%40ss%2Fword@{}", redis.address);
     let (strong, verify) = (["--keyspace", "1"], ["--keyspace", "1", "--verify"]);
     import(&url, node, &verify, 1, &["14 keys: missing in the cluster"]);
@@ -71,7 +71,7 @@ fn all_types_are_imported_and_every_difference_is_found() {
     ] {
         script(&mut source, &format!("redis.call({change})"));
         import(&url, node, &verify, 1, &["differ in 1 key:", found]);
-        import(&url, node, &strong, 0, &[]);
+        import(&url, node, &[&strong[..], &["--overwrite"]].concat(), 0, &[]);
     }
     converse(&mut source, "DEL emptied => 1");
     import(&url, node, &verify, 1, &["1 key: only in the cluster: \"emptied\""]);
@@ -116,16 +116,19 @@ fn what_cannot_be_imported_is_counted_and_named() {
     let texts = ["3 keys copied", "more than 16 MiB: \"huge\"", "database 3"];
     import(&url, node, &["--keyspace", "1"], 3, &texts);
     converse(&mut client(node, "1"), "XLEN events => 1\n DBSIZE => 3");
-    import(&format!("{url}/3"), node, &[], 0, &["1 key copied"]);
+    import(&format!("{url}/3"), node, &["--keyspace", "0"], 0, &["1 key copied"]);
     converse(&mut node.client(), "GET elsewhere => 3\n DBSIZE => 2");
 }
 
 #[test]
-fn an_import_that_is_killed_or_loses_its_source_is_run_again_and_doubles_nothing() {
+fn an_import_that_is_killed_or_loses_its_source_is_resumed_and_doubles_nothing() {
     const LENGTH: i64 = 100_000;
     let (mut redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
     let (url, node, mut target) = (redis.url(), &cluster[0], client(&cluster[0], "1"));
-    script(&mut redis.client(), &format!("for i = 1, {LENGTH} do redis.call('RPUSH', 'long', i) end"));
+    script(
+        &mut redis.client(),
+        &format!("for i = 1, {LENGTH} do redis.call('XADD', 'long', i .. '-1', 'n', i) end"),
+    );
     // The command stands still most of the time, so it cannot end unseen.
     let halfway = |target: &mut Client| {
         target.ask(&["DEL", "long"]).unwrap();
@@ -135,11 +138,11 @@ fn an_import_that_is_killed_or_loses_its_source_is_run_again_and_doubles_nothing
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        until_true(PATIENCE, "a part of the list has arrived", || {
+        until_true(PATIENCE, "a part of the stream has arrived", || {
             kill_process(Pid::from_child(&child), Signal::CONT).unwrap();
             std::thread::sleep(std::time::Duration::from_millis(1));
             kill_process(Pid::from_child(&child), Signal::STOP).unwrap();
-            target.ask(&["LLEN", "long"]).unwrap() != Reply::Integer(0)
+            target.ask(&["XLEN", "long"]).unwrap() != Reply::Integer(0)
         });
         child
     };
@@ -147,15 +150,27 @@ fn an_import_that_is_killed_or_loses_its_source_is_run_again_and_doubles_nothing
     killed.kill().unwrap();
     killed.wait().unwrap();
     import(&url, node, &["--keyspace", "1", "--verify"], 1, &["the numbers of elements differ: \"long\""]);
-    import(&url, node, &["--keyspace", "1"], 0, &[]);
-    assert_eq!(target.ask(&["LLEN", "long"]).unwrap(), Reply::Integer(LENGTH));
+    import(
+        &url,
+        node,
+        &["--keyspace", "1"],
+        3,
+        &["only a part of the elements: \"long\"", "--keyspace 1 --resume"],
+    );
+    import(&url, node, &["--keyspace", "1", "--resume"], 0, &[]);
+    assert_eq!(target.ask(&["XLEN", "long"]).unwrap(), Reply::Integer(LENGTH));
     import(&url, node, &["--keyspace", "1", "--verify"], 0, &[]);
 
     let orphaned = halfway(&mut target);
     redis.child.kill().unwrap();
     kill_process(Pid::from_child(&orphaned), Signal::CONT).unwrap();
     let output = orphaned.wait_with_output().unwrap();
-    let texts = ["INCOMPLETE", "closed the connection", "in the middle of the list \"long\""];
+    let texts = [
+        "INCOMPLETE",
+        "closed the connection",
+        "in the middle of the stream \"long\"",
+        "--keyspace 1 --resume",
+    ];
     assert!(
         output.status.code() == Some(3) && texts.iter().all(|text| complaint(&output).contains(text)),
         "{output:?}"

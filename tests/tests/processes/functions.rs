@@ -336,8 +336,19 @@ fn an_import_loads_any_number_of_libraries_in_one_change() {
 }
 
 #[test]
-fn a_source_that_refuses_to_list_libraries_changes_no_exit_status() {
+fn a_source_that_refuses_to_list_libraries_fails_an_import_unless_it_says_that_it_has_none() {
     let cluster = Cluster::start(1, &FLAGS);
+    let source = Redis::start(&[]);
+    load(&mut source.client(), &stock(1));
+    play(
+        &mut source.client(),
+        "ACL SETUSER counts on >p ~* +@all -function\nACL SETUSER blind on >p ~* +@read",
+    );
+    for url in ["//counts:p@", "//blind:p@"].map(|login| source.url().replace("//", login)) {
+        import(&url, &cluster[0], &[], 3, &["function libraries are unknown", "--without-functions"]);
+        import(&url, &cluster[0], &["--verify"], 1, &["function libraries are unknown"]);
+        import(&url, &cluster[0], &["--without-functions"], 0, &[]);
+    }
     for flags in
         [&["--rename-command", "FUNCTION", ""][..], &["--user", "default on nopass ~* +@all -function"]]
     {

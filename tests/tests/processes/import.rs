@@ -24,12 +24,16 @@ fn get(node: &Node, key: &str) -> Reply {
 }
 
 #[test]
-fn the_last_row_of_a_key_wins() {
+fn the_last_row_of_a_key_wins_if_told_so() {
     let cluster = Cluster::start(3, &["--partitions", "64"]);
-    for (name, rows, keys) in [("few", 2_000, 10), ("many", 60_000, 500)] {
+    let overwrite = &["--overwrite"][..];
+    for (name, rows, keys, more) in
+        [("few", 2_000, 10, overwrite), ("many", 60_000, 500, overwrite), ("new", 2_000, 10, &[])]
+    {
         let lines = (0..rows).map(|row| format!("{{\"id\":\"{name}{}\",\"row\":{row}}}\n", row * 7 % keys));
         let path = file(&cluster, &format!("{name}.jsonl"), lines.collect::<String>());
-        let (status, said) = import(&cluster[0], &path, &["--key", "id"]);
+        let (status, said) =
+            import(&cluster[0], &path, &[&["--key", "id", "--repeat", "overwrite"], more].concat());
         assert!(status == 0 && said.contains(&format!("{rows} rows written")), "{said}");
         let mut client = cluster[0].client();
         let earlier: Vec<_> = (rows - keys..rows)
@@ -108,6 +112,7 @@ fn a_file_that_would_be_misread_never_ends_with_status_0() {
         let (status, said) = import(&cluster[0], &file(&cluster, name, bytes), &["--key", "id"]);
         assert!(status != 0 && said.contains(expected), "{name}: {status}: {said}");
         assert_eq!(get(&cluster[0], "3"), Reply::Null, "{name}");
+        assert_eq!(cluster[0].client().ask(&["FLUSHALL"]).unwrap(), Reply::ok());
     }
     // Told to go on, it leaves out the one row.
     let path = cluster.root().join("open.csv");

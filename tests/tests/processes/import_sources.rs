@@ -23,7 +23,7 @@ fn keys_on_their_way_to_a_new_master_are_named() {
     for master in &masters {
         play(
             &mut master.client(),
-            "ACL SETUSER slots on >p ~* +@read +@connection +cluster|slots\nACL SETUSER blind on >p ~* +@read",
+            "ACL SETUSER slots on >p ~* +@read +@connection +cluster|slots +function|list\nACL SETUSER blind on >p ~* +@read +function|list",
         );
     }
     let [slots, blind] = ["slots", "blind"].map(|user| format!("redis://{user}:p@{}", first.address));
@@ -31,8 +31,14 @@ fn keys_on_their_way_to_a_new_master_are_named() {
     let alone = Cluster::start(1, &FLAGS);
     let hidden = relay(first, |line| if line == b"HELLO\r\n" { b"HALLO\r\n" } else { line })
         .replace("//", "//blind:p@");
-    import(&hidden, &alone[0], &STRONG, 0, &[]);
-    import(&hidden, &alone[0], &VERIFY, 1, &["does not list as a master", "missing in the cluster"]);
+    import(
+        &hidden,
+        &alone[0],
+        &VERIFY,
+        1,
+        &["does not list as a master", "300 keys: missing in the cluster"],
+    );
+    import(&hidden, &alone[0], &STRONG, 0, &["300 keys copied"]);
     import(&blind, node, &STRONG, 1, &["refuses CLUSTER SLOTS"]);
 
     play(&mut first.client(), "MSET {b}stays 1 {b}moves 2");
@@ -45,13 +51,7 @@ fn keys_on_their_way_to_a_new_master_are_named() {
         &["301 keys copied", "being moved at the source: \"{b}moves\""],
     );
     assert!(!said.contains("warning"), "{said}");
-    import(
-        &slots,
-        node,
-        &STRONG,
-        0,
-        &["warning: the source refuses CLUSTER NODES", "warning: keyspace 1 is not empty"],
-    );
+    import(&slots, node, &STRONG, 3, &["301 keys copied", "being moved at the source: \"{b}moves\""]);
     for url in [first.url(), slots] {
         import(&url, node, &VERIFY, 1, &["1 key: missing in the cluster: \"{b}moves\""]);
     }
@@ -80,11 +80,11 @@ fn relay(redis: &Redis, change: fn(&[u8]) -> &[u8]) -> String {
 }
 
 #[test]
-fn keys_that_a_scan_hides_get_a_warning_and_fail_the_verification() {
+fn keys_that_a_scan_hides_fail_the_import_and_the_verification() {
     let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
     play(&mut redis.client(), "MSET 1000 listed hidden 1");
     let url = relay(&redis, |line| if line == b"COUNT\r\n" { b"MATCH\r\n" } else { line });
-    import(&url, &cluster[0], &STRONG, 0, &["1 key copied", "has listed 1 key, but its DBSIZE was 2"]);
+    import(&url, &cluster[0], &STRONG, 3, &["1 key copied", "has listed 1 key, but its DBSIZE was 2"]);
     import(&url, &cluster[0], &VERIFY, 1, &["DBSIZE was 2", "missing in the cluster: \"hidden\""]);
 }
 
@@ -110,11 +110,11 @@ fn a_sentinel_leads_to_its_master() {
     let sentinel = Redis::with_settings(&["redis-server"], &settings, &["--sentinel"]);
     let (url, node) = (format!("redis://:p@{}/2", sentinel.address), &cluster[0]);
     import(&sentinel.url(), node, &[], 1, &["nothing was imported", "wants a password"]);
-    import(&url, node, &[], 0, &["1 key copied"]);
+    import(&url, node, &["--keyspace", "0"], 0, &["1 key copied"]);
     converse(&mut node.client(), "GET a => 1");
     play(&mut sentinel.client(), &format!("SENTINEL MONITOR cache 127.0.0.1 {} 1", other.address.port()));
-    import(&url, node, &[], 1, &["\"cache\"", "\"jobs\"", "--source-master"]);
-    import(&url, node, &["--source-master", "jobs", "--verify"], 0, &["equal: 1 key"]);
+    import(&url, node, &["--keyspace", "0"], 1, &["\"cache\"", "\"jobs\"", "--source-master"]);
+    import(&url, node, &["--source-master", "jobs", "--verify", "--keyspace", "0"], 0, &["equal: 1 key"]);
 }
 
 #[test]
@@ -193,7 +193,13 @@ fn a_database_is_not_compared_with_itself_by_any_address() {
             import(&format!("redis://{address}"), node, flags, 1, &["nothing was", why]);
         }
     }
-    import(&format!("redis://{}/1", other.listen), node, &["--verify"], 0, &["equal: 1 key"]);
+    import(
+        &format!("redis://{}/1", other.listen),
+        node,
+        &["--verify", "--keyspace", "0"],
+        0,
+        &["equal: 1 key"],
+    );
 }
 
 #[test]
@@ -215,7 +221,7 @@ fn entries_that_xnack_has_released_can_be_claimed_at_once_and_are_verified() {
             redis.call('XNACK', key, 'nameless', 'FATAL', 'IDS', 1, '2-1')
         end",
     );
-    let copy = || import(&url, node, &STRONG, 0, &["2 keys copied"]);
+    let copy = || import(&url, node, &[&STRONG[..], &["--overwrite"]].concat(), 0, &["2 keys copied"]);
     assert_eq!(copy().matches("that XNACK has released").count(), 1);
     import(&url, node, &VERIFY, 0, &["equal: 2 keys"]);
 

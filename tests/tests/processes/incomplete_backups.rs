@@ -43,8 +43,8 @@ fn backup_verify_restore_and_export_say_that_writes_may_be_missing() {
     std::fs::write(&stream, kvorum(&["backup", "-", "--admin", &url]).stdout).unwrap();
     for text in [
         said(&["backup", &folder, "--admin", &url], 3),
-        said(&["backup", "verify", &folder], 0),
-        said(&["backup", "verify", &stream], 0),
+        said(&["backup", "verify", &folder], 3),
+        said(&["backup", "verify", &stream], 3),
         said(&["restore", &folder, "--data", &restored], 0),
     ] {
         assert!(
@@ -54,7 +54,7 @@ fn backup_verify_restore_and_export_say_that_writes_may_be_missing() {
         assert!(text.contains("keyspace 1: 200 keys") && !text.contains("It has every write"), "{text}");
     }
     assert!(!cluster[0].data.join("last-backup").exists());
-    assert!(said(&["export", &export, "--admin", &url], 0).contains("may be incomplete"));
+    assert!(said(&["export", &export, "--keyspace", "0", "--admin", &url], 3).contains("may be incomplete"));
     assert!(node_command(&cluster[0], &["accept-loss", "--yes"]).0);
     assert!(said(&["backup", &later, "--admin", &url], 0).contains("It has every write"));
 }

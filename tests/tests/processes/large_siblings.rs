@@ -66,7 +66,10 @@ fn two_legal_values_that_merge_beyond_a_frame_block_nothing() {
     wait_no_problems(&cluster[2]);
     let file = cluster.root().join("all.jsonl");
     let exported = run(&cluster[2], &["export", file.to_str().unwrap()]);
-    assert!(exported.status.success(), "{}", complaint(&exported));
+    assert!(
+        exported.status.code() == Some(3) && complaint(&exported).contains("concurrent values"),
+        "{exported:?}"
+    );
     assert!(file.metadata().unwrap().len() > 2 * VALUE_BYTES as u64);
 
     let (backup, other) = (cluster.root().join("backup"), start(1, &["--resolve", "siblings"]));

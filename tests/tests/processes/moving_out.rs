@@ -75,7 +75,7 @@ fn a_file_is_written_by_one_export_at_a_time_and_stays_private() {
     let (file, part) = (cluster.root().join("all.resp"), cluster.root().join("all.resp.part"));
     let (name, url) = (file.to_str().unwrap(), cluster[0].url());
     std::fs::write(&file, "old").unwrap();
-    std::fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();
+    std::fs::set_permissions(&file, Permissions::from_mode(0o644)).unwrap();
     let fails = |flags: &[&str], why: &str| {
         let output = kvorum(&[&["export", "--admin", &url], flags].concat());
         assert!(output.status.code() == Some(1) && complaint(&output).contains(why), "{output:?}");

@@ -152,7 +152,9 @@ fn an_aof_in_one_file_comes_in_with_or_without_an_rdb_head() {
         fs::copy(old.join("appendonly.aof"), old.join("renamed")).unwrap();
         let before = content_of(&old);
         for name in ["", "dump.rdb", "appendonly.aof", "renamed"] {
-            Recipe::of(&old.join(name), &cluster[0], &[], &[text]).run(0, &[]);
+            // Of the whole folder, `renamed` is left out.
+            Recipe::of(&old.join(name), &cluster[0], &[], &[text])
+                .run(if name.is_empty() { 3 } else { 0 }, &[]);
             converse(&mut cluster[0].client(), "KEYS * => [late]\nFLUSHALL => OK");
         }
         assert!(content_of(&old) == before);
@@ -183,7 +185,12 @@ fn shards_come_in_one_by_one_and_are_verified_together() {
     let copies = folder(&cluster, "copies");
     write_in(&copies, &["--dbfilename", "1.rdb"], "SET k 1\nSAVE");
     write_in(&copies, &["--dbfilename", "2.rdb"], "SET k 2\nSAVE");
-    Recipe::of(&copies, node, &strong, &[]).run(1, &["the values differ: \"k\"", "INCOMPLETE"]);
+    let texts = ["left as it is in the cluster", "the values differ: \"k\"", "INCOMPLETE", "--overwrite"];
+    Recipe::of(&copies, node, &strong, &[]).run(1, &texts);
+    converse(&mut client(node, "1"), "GET k => 1");
+    Recipe::of(&copies.join("2.rdb"), node, &["--keyspace", "1", "--overwrite", "--match", "k"], &[])
+        .run(0, &[]);
+    converse(&mut client(node, "1"), "GET k => 2");
     Recipe::of(&copies.join("1.rdb"), node, &strong, &["Not included: ", "2.rdb"]);
 }
 
@@ -202,7 +209,7 @@ fn files_are_found_by_their_content_and_what_is_left_out_is_named() {
     std::os::unix::fs::symlink("nowhere", shards.join("5")).unwrap();
 
     let left_out = ["Not included: ", "1/dump.rdb.bak", "shards/4", "shards/5"];
-    Recipe::of(&shards, node, &[], &left_out).run(0, &left_out);
+    Recipe::of(&shards, node, &[], &left_out).run(3, &left_out);
     converse(&mut node.client(), "DBSIZE => 3\nMGET a b c => [1 1 1]\nFLUSHALL => OK");
     Recipe::of(&third.join("dump.rdb"), node, &[], &["dump.rdb is left out"]).run(0, &[]);
     converse(&mut node.client(), "GET c => 1");
