@@ -3,6 +3,9 @@
 //! It reads its keys, and sends an ordinary pop when it sees an element. Otherwise it waits until its shard says that it should look again
 //! (`journal/waiters.rs`). So no owner hands an element to a waiter, and nothing has to be handed over when a leader dies.
 //!
+//! A part that was woken waits again or ends its wait, which tells its shard that its pop is over. The client that has pushed waits for that
+//! (`journal/handover.rs`).
+//!
 //! **A pop that is under way is awaited**, also when the time is over: the answer is its element, nothing, or that nobody knows.
 //!
 //! `XREADGROUP` begins with its pop, which creates the consumer. While it waits it only reads whether its group has something new.
@@ -45,6 +48,8 @@ struct Part {
     keys: Vec<Bytes>,
     is_peeking: bool,
     is_parked: bool,
+    /// Its shard counts it as a waiter, parked or woken.
+    is_listed: bool,
     /// A pop is likely to find something.
     is_ready: bool,
     /// Why its last request was not done.
@@ -259,21 +264,31 @@ impl Blocked {
     fn wait(&mut self, at: usize, kind: u32, patience: Micros) {
         let (keys, waiter) = (self.parts[at].keys.clone(), Waiter { part: at as u32, ..self.waiter });
         let (group, passes_on) = (self.call.group().cloned(), self.passes_on(at));
+        let moves = self.call.is_blocking_move();
+        self.parts[at].is_listed = kind == WAIT;
         self.ask(
             at,
             kind,
-            Op::Wait(Box::new(Wait { keys, kind: self.kind, group, passes_on, waiter, patience })),
+            Op::Wait(Box::new(Wait { keys, kind: self.kind, group, passes_on, moves, waiter, patience })),
         );
     }
 
-    /// Whether it has ended as the one consumer of its group that was woken.
+    /// Whether it has ended as the one consumer of its group that was woken, or without a pop for its last wake-up.
     fn passes_on(&self, at: usize) -> bool {
-        self.ending.is_some() && self.parts[at].was_woken && self.call.group().is_some()
+        let part = &self.parts[at];
+        match &self.ending {
+            None => false,
+            Some(_) if self.kind == Kind::Stream => part.was_woken && self.call.group().is_some(),
+            Some(Ending::Answered(it)) => {
+                part.is_listed && (part.is_ready || part.is_parked || it.as_error().is_some())
+            }
+            Some(_) => part.is_listed,
+        }
     }
 
     /// Has a wait answered at once.
     fn end_wait(&mut self, at: usize) {
-        if self.parts[at].is_parked || self.passes_on(at) {
+        if self.parts[at].is_listed || self.passes_on(at) {
             self.wait(at, END_WAIT, Micros(0));
         }
     }

@@ -198,8 +198,10 @@ pub struct Wait {
     pub kind: Kind,
     /// The consumer group for which it waits. One entry wakes one waiter of each group.
     pub group: Option<Bytes>,
-    /// It ends after entries were there. It may have left some, so the next waiters of its group look.
+    /// It ends, and may have left elements for which it was woken. So the next waiters look.
     pub passes_on: bool,
+    /// Its pop pushes to another key.
+    pub moves: bool,
     /// An earlier wait of the same waiter is answered at once.
     pub waiter: Waiter,
     /// At most so long.

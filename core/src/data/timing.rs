@@ -188,6 +188,8 @@ pub const WAITER_POLL_EVERY: Micros = BACKGROUND_EVERY;
 pub const WAITER_POLL_AFTER_WAKE: Micros = HEDGE_MAX;
 /// How long an owner tells another node about a key. Each poll renews that, and one may get lost.
 pub const WATCHED_FOR: Micros = times(3, WAITER_POLL_EVERY);
+/// The reply to a push waits at most this long for the blocked clients of its key.
+pub const HANDOVER_MAX: Micros = BACKGROUND_EVERY;
 /// How often a listener polls the owners for their last index.
 pub const FEED_POLL_EVERY: Micros = part(10, FEED_UNCONFIRMED_MAX);
 /// The feed goes on for this long after it was last wanted, since clients reconnect.

@@ -14,7 +14,7 @@ pub use step::{Step, StepId, StepParts, Summary};
 
 use super::{Ballot, OpId, RefusedWhy};
 use crate::base::{Epoch, KeyspaceId, MemberId, Micros, PartitionId};
-use crate::value::{Kind, Transaction};
+use crate::value::{Kind, Push, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use bytes::Bytes;
@@ -107,6 +107,13 @@ pub enum Message {
     Watch { hash: u64, kind: Kind },
     /// To [`Message::Watch`]: it has so many elements now.
     Wake { hash: u64, kind: Kind, count: u64 },
+    /// To all owners, from protocol 8 on: a client of mine has `waited` so long for that key, or none waits now.
+    Blocked { hash: u64, kind: Kind, waited: Option<Micros> },
+    /// To a node that has said so: tell me when your clients have taken what this push has brought. A push that
+    /// `is_move` waits for no other `BLMOVE`, because that may be waiting for it.
+    Serve { push: Push, is_move: bool },
+    /// To [`Message::Serve`].
+    Served { hash: u64 },
 
     /// To an owner: keep and tell for a while what your steps change. How far do these journals go? One shard
     /// serves them all.
@@ -329,9 +336,15 @@ impl JournalPacket {
             | Message::Accepted { .. }
             | Message::Rejected { .. }
             | Message::Refused(_) => 42,
-            Message::ReadIndex(_) | Message::Watch { .. } | Message::Listen(_) | Message::Missed { .. } => 43,
+            Message::ReadIndex(_)
+            | Message::Watch { .. }
+            | Message::Blocked { .. }
+            | Message::Serve { .. }
+            | Message::Listen(_)
+            | Message::Missed { .. } => 43,
             Message::ReadIndexReply(_)
             | Message::Wake { .. }
+            | Message::Served { .. }
             | Message::FeedHeads(_)
             | Message::Changes(_) => 44,
             Message::Request(_) | Message::Nudge { .. } | Message::Read(_) | Message::Abandoned { .. } => 45,

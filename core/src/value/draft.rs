@@ -21,9 +21,12 @@ use super::layout::{
     gone_at_ms, hash_of, key_record, key_record_for_lookup,
 };
 use super::{
-    ANSWER_BYTES_MAX, Budget, Expiry, Gaps, Meter, Position, ResponseIndex, STEP_BYTES_MAX, Span, WriteSet,
+    ANSWER_BYTES_MAX, Budget, Expiry, Gaps, Meter, Position, Push, ResponseIndex, STEP_BYTES_MAX, Span,
+    WriteSet,
 };
-use crate::base::{BTreeMap, KeyspaceId, PageWriter, PartitionId, Random, RecordPage, Sabotage};
+use crate::base::{
+    BTreeMap, KeyspaceId, MemberId, PageWriter, PartitionId, Random, RecordPage, Sabotage, hash_key,
+};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 use core::ops::Bound::{Excluded, Included};
@@ -71,6 +74,10 @@ pub trait Records {
     fn ask_for_index(&mut self, _key: &[u8]) {}
     /// A transaction has done something that it could not do in a sharded keyspace.
     fn count_difference(&mut self, _difference: Difference) {}
+    /// The nodes with a client that has been blocked on the key of this hash for at least so long.
+    fn blocked_at(&mut self, _hash: u64, _kind: Kind, _waited_ms: u32) -> Vec<MemberId> {
+        Vec::new()
+    }
 
     /// Units for the reads of the disk since the last call.
     fn take_units(&mut self) -> u64 {
@@ -336,6 +343,12 @@ pub struct Draft<'a> {
     difference: Option<Box<Difference>>,
     /// Set by a proposer. Elsewhere a flush is [`Stop::NeedsStep`].
     pub flushing: Option<Flushing>,
+    /// Whether [`Records::blocked_at`] may name any node.
+    pub has_blocked: bool,
+    /// See [`super::Transaction::waited_ms`].
+    pub(super) waited_ms: u32,
+    /// Those of the present transaction, in the order of their keys and nodes.
+    pub(super) pushes: Vec<Push>,
     /// Whether it runs outside a step.
     pub only_reads: bool,
     /// Set by [`super::Transaction::try_out`].
@@ -378,6 +391,9 @@ impl<'a> Draft<'a> {
             copying: Copying::default(),
             difference: None,
             flushing: None,
+            has_blocked: false,
+            waited_ms: 0,
+            pushes: Vec::new(),
             only_reads: false,
             is_trial: false,
             sabotage: Sabotage::NONE,
@@ -638,9 +654,38 @@ impl<'a> Draft<'a> {
             self.note_write(&entry, next.clone());
         }
         self.version.index = version.index.wrapping_add(1);
-        self.store(entry, next.map(|(kind, bytes, ends_ms)| Held { kind, bytes, ends_ms, version }))?;
+        let next = next.map(|(kind, bytes, ends_ms)| Held { kind, bytes, ends_ms, version });
+        if self.has_blocked
+            && let Some(held @ Held { kind: Kind::List | Kind::SortedSet | Kind::Stream, .. }) = &next
+        {
+            self.note_push(&entry, held);
+        }
+        self.store(entry, next)?;
         self.check_size()
     }
+
+    /// Notes a write that adds elements for which clients are blocked.
+    #[inline(never)]
+    fn note_push(&mut self, entry: &Entry<'_>, next: &Held) {
+        let (hash, kind, step) = (hash_key(entry.key), next.kind, self.positions[1].index);
+        for member in self.records.blocked_at(hash, kind, self.waited_ms) {
+            let Some(count) = Push::count_of(entry.live.as_ref(), next) else { return };
+            let transaction = self.response_index.transaction as u32;
+            match self.pushes.binary_search_by_key(&(hash, kind, member), |it| (it.hash, it.kind, it.member))
+            {
+                Ok(at) if kind == Kind::Stream => self.pushes[at].count += count,
+                Ok(at) => self.pushes[at].count = count,
+                Err(at) => self.pushes.insert(at, Push { transaction, member, hash, kind, count, step }),
+            }
+        }
+    }
+
+    /// What the last transaction has added for blocked clients. It ends its batch.
+    #[inline]
+    pub fn pushes(&self) -> &[Push] {
+        &self.pushes
+    }
+
     fn check_size(&self) -> Result<(), Stop> {
         if self.latest.bytes > self.step_bytes_max { Err(Stop::TooLarge) } else { Ok(()) }
     }

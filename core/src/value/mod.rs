@@ -17,6 +17,7 @@ mod draft;
 mod expiry;
 mod key_sampler;
 mod layout;
+mod push;
 mod span;
 mod transaction;
 mod watch;
@@ -44,6 +45,7 @@ pub use layout::{
     KEY_MARK, Kind, Phase, Totals, Version, element_in, element_record, end_record, field_end_record,
     hash_of, key_head, key_in, key_record,
 };
+pub use push::Push;
 pub use span::{Entries, Span, after, is_flush};
 pub use transaction::{Answers, Transaction, Verdict};
 pub use watch::{Position, Watch};

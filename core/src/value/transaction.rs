@@ -2,8 +2,8 @@
 
 use super::commands::is_of_copier;
 use super::{
-    ANSWER_BYTES_MAX, BYTES_IN_UNIT, Call, Command, Draft, ITEM_BYTES, Interpreter, Item, Response, Script,
-    Stop, Watch,
+    ANSWER_BYTES_MAX, BYTES_IN_UNIT, Call, Command, Draft, ITEM_BYTES, Interpreter, Item, Push, Response,
+    Script, Stop, Watch,
 };
 use crate::base::Micros;
 use crate::base::{DecodeError, MemberId, Reader, Writer};
@@ -23,6 +23,8 @@ pub struct Transaction {
     /// Above zero if it continues the batch of the transaction before it. It is skipped if the earlier answers of that batch have so many
     /// bytes, or if one of them [ends it](Verdict::ends_batch).
     pub batch_bytes_max: u32,
+    /// For so long it has been left over from an earlier batch. Clients that have blocked since then come after it.
+    pub waited_ms: u32,
     /// Names a client that does not want to be told of its own [changes](super::Change), or is 0.
     pub author: u64,
     /// Names a client that tracks the keys that its scripts read, or is 0.
@@ -51,6 +53,8 @@ pub struct Answers {
     pub full: Vec<MemberId>,
     /// The indexes of the transactions that have worked for long, and their time. No step stores them.
     pub long: Vec<(u32, Micros)>,
+    /// In the order of their transactions. No step stores them.
+    pub pushes: Vec<Push>,
 }
 
 impl Transaction {
@@ -62,6 +66,7 @@ impl Transaction {
             commands: commands.into_iter().collect(),
             answer_bytes_max: ANSWER_BYTES_MAX,
             batch_bytes_max: 0,
+            waited_ms: 0,
             author: 0,
             reader: 0,
         }
@@ -118,6 +123,8 @@ impl Transaction {
     pub fn run(&self, draft: &mut Draft<'_>, interpreter: Option<&mut dyn Interpreter>) -> Verdict {
         draft.reseed();
         draft.set_client(self.author, self.reader);
+        draft.waited_ms = self.waited_ms;
+        draft.pushes.clear();
         let verdict = self.try_run(draft, interpreter).unwrap_or_else(Verdict::Stopped);
         draft.set_client(0, 0);
         draft.end_difference(matches!(verdict, Verdict::Done(_)));
@@ -202,7 +209,8 @@ impl Transaction {
     /// Appends its bytes.
     pub fn encode(&self, w: &mut Writer<'_>) {
         w.varint(u64::from(self.answer_bytes_max));
-        w.varint(u64::from(self.batch_bytes_max));
+        // The upper half is of protocol 8.
+        w.varint(u64::from(self.waited_ms) << 32 | u64::from(self.batch_bytes_max));
         w.varint(self.author);
         w.varint(self.reader);
         w.varint(self.watched.len() as u64);
@@ -215,7 +223,8 @@ impl Transaction {
     }
     /// Reads what [`Transaction::encode`] wrote.
     pub fn decode(r: &mut Reader<'_>) -> Result<Transaction, DecodeError> {
-        let (answer_bytes_max, batch_bytes_max) = (r.varint_u32()?, r.varint_u32()?);
+        let (answer_bytes_max, halves) = (r.varint_u32()?, r.varint()?);
+        let (waited_ms, batch_bytes_max) = ((halves >> 32) as u32, halves as u32);
         let (author, reader) = (r.varint()?, r.varint()?);
         let (mut watched, mut commands) = (Vec::new(), SmallVec::new());
         for _ in 0..r.count(2)? {
@@ -224,7 +233,7 @@ impl Transaction {
         for _ in 0..r.count(3)? {
             commands.push(Command::decode(r)?);
         }
-        Ok(Transaction { watched, commands, answer_bytes_max, batch_bytes_max, author, reader })
+        Ok(Transaction { watched, commands, answer_bytes_max, batch_bytes_max, waited_ms, author, reader })
     }
 }
 
@@ -250,6 +259,8 @@ const STOPS: [Stop; 16] = [
 const FIRST_STOP: u8 = 4;
 /// Stands in place of a verdict, before an entry of [`Answers::long`].
 const LONG: u8 = 255;
+/// The same for [`Answers::pushes`], from protocol 8 on.
+const PUSH: u8 = 254;
 
 fn message_bytes(response: &Response) -> u64 {
     10 + response.byte_count() as u64
@@ -296,15 +307,15 @@ impl Verdict {
 impl Answers {
     /// Its bytes.
     pub fn to_bytes(&self) -> Bytes {
-        self.encode(&self.verdicts, &self.long)
+        self.encode(&self.verdicts, &self.long, &self.pushes)
     }
 
     /// The bytes that a step stores, with only so many verdicts.
     pub fn first_to_bytes(&self, count: usize) -> Bytes {
-        self.encode(&self.verdicts[..count], &[])
+        self.encode(&self.verdicts[..count], &[], &[])
     }
 
-    fn encode(&self, verdicts: &[Verdict], long: &[(u32, Micros)]) -> Bytes {
+    fn encode(&self, verdicts: &[Verdict], long: &[(u32, Micros)], pushes: &[Push]) -> Bytes {
         let mut bytes =
             Vec::with_capacity(16 + verdicts.iter().map(Verdict::message_bytes).sum::<u64>() as usize);
         let w = &mut Writer(&mut bytes);
@@ -337,6 +348,10 @@ impl Answers {
             w.varint(u64::from(*index));
             w.varint(time.0);
         }
+        for push in pushes {
+            w.u8(PUSH);
+            push.encode(w);
+        }
         Bytes::from(bytes)
     }
     /// Reads what [`Answers::to_bytes`] wrote, from bytes that may be anything. Values are slices of them.
@@ -350,6 +365,10 @@ impl Answers {
             answers.verdicts.push(match r.u8()? {
                 LONG => {
                     answers.long.push((r.varint_u32()?, Micros(r.varint()?)));
+                    continue;
+                }
+                PUSH => {
+                    answers.pushes.push(Push::decode(r)?);
                     continue;
                 }
                 0 => {

@@ -1,7 +1,7 @@
 //! `BLPOP` and its kin: who is woken, and how a wait ends.
 
 use kvorum_tests::cluster::Cluster;
-use kvorum_tests::conversation::{blocked, client, converse, next, shown, wait_blocked};
+use kvorum_tests::conversation::{blocked, client, converse, next, pipeline, shown, wait_blocked};
 use kvorum_tests::node::PATIENCE;
 use kvorum_tests::resp::{Client, Reply};
 use kvorum_tests::wait::until_true;
@@ -31,6 +31,45 @@ fn waiters_are_woken_from_any_node_in_the_order_in_which_they_came() {
             &mut pusher,
             "DEL x => 1\nBLPOP one two 0.01 => nil\nBLMOVE one two LEFT LEFT 0 => -CROSSSLOT",
         );
+    }
+}
+
+#[test]
+fn a_blocked_client_gets_a_push_before_the_next_command_of_its_pipeline() {
+    let script = "EVAL return\tredis.call('lpush','q','a') 0";
+    let stories: [(&str, &[&str], &str, &str); 7] = [
+        ("BLPOP q 0", &["RPUSH q a", "DEL q"], "1 0", "[q a]"),
+        ("BLPOP q 0", &["LPUSH q a", "LPUSH q b", "LLEN q", "LPOP q"], "1 1 1 b", "[q a]"),
+        (
+            "BRPOP q 0",
+            &["MULTI", "LPUSH q a", "LLEN q", "EXEC", "LLEN q"],
+            "OK QUEUED QUEUED [1 1] 0",
+            "[q a]",
+        ),
+        ("BLMOVE q p LEFT LEFT 0", &[script, "KEYS q", "DEL p"], "1 [] 1", "a"),
+        ("BZPOPMIN z 0", &["ZADD z 2 b", "ZADD z 1 a", "ZPOPMAX z"], "1 1 [a 1]", "[z b 2]"),
+        ("XREAD BLOCK 0 STREAMS x $", &["XADD x 1-1 f v", "DEL x"], "1-1 1", "[[x [[1-1 [f v]]]]]"),
+        (
+            "XREADGROUP GROUP g c BLOCK 0 STREAMS s >",
+            &["XADD s 1-1 f v", "DEL s"],
+            "1-1 1",
+            "[[s [[1-1 [f v]]]]]",
+        ),
+    ];
+    for node_count in [1, 4] {
+        let cluster = Cluster::start(node_count, &["--mode", "redis"]);
+        for (at, node) in cluster.nodes.iter().enumerate() {
+            let mut pusher = client(&cluster[at / 2], "1");
+            converse(&mut pusher, "XGROUP CREATE s g $ MKSTREAM => OK");
+            for (blocking, lines, answers, element) in stories {
+                let mut worker = blocked(node, 1, blocking);
+                // Its node has told the owners before it sends this.
+                converse(&mut client(node, "1"), "DEL none => 0");
+                let shown: Vec<String> = pipeline(&mut pusher, lines).iter().map(shown).collect();
+                assert_eq!(shown.join(" "), answers, "{lines:?} at {at}");
+                assert_eq!(next(&mut worker), element, "{lines:?} at {at}");
+            }
+        }
     }
 }
 

@@ -52,6 +52,8 @@ struct Entry {
     is_alone: bool,
     /// It is a task that is no barrier, as long as it can travel in a batch.
     is_unordered: bool,
+    /// When a batch first ended early while it waited, in Unix milliseconds.
+    left_over_ms: Option<u64>,
     work: Work,
 }
 
@@ -85,6 +87,7 @@ pub struct Rest {
     entries: Vec<Entry>,
     /// How many commands the next batch should take, going by this one.
     count_max: usize,
+    replied_ms: u64,
 }
 
 /// The commands of a connection that wait or are in flight. See the module.
@@ -103,6 +106,8 @@ pub struct Lanes {
     /// How far batches stay below [`BATCH_COUNT_MAX`]. Those that keep ending early would otherwise send
     /// their rest again and again.
     shortfall: usize,
+    /// The time of the last reply to a batch, in Unix milliseconds.
+    replied_ms: u64,
     /// Whether the lanes of those commands are slots.
     are_slots: bool,
 }
@@ -191,7 +196,12 @@ impl Batch {
         answer: &mut dyn FnMut(Finished<'_>) -> bool,
     ) -> Rest {
         let (count, only_reads) = (self.count(), !self.entries.iter().any(Entry::may_write));
-        let mut rest = Rest { sequence: self.sequence(), entries: self.entries.into_vec(), count_max: count };
+        let mut rest = Rest {
+            sequence: self.sequence(),
+            entries: self.entries.into_vec(),
+            count_max: count,
+            replied_ms: moment.now_ms,
+        };
         let mut replies = match reply {
             Reply::Batch(replies) => replies.iter(),
             Reply::Refused(refusal) if count > 1 => return rest.refused(refusal, moment, answer),
@@ -293,6 +303,7 @@ impl Lanes {
             lane: lane_of(scope, key),
             is_alone,
             is_unordered: false,
+            left_over_ms: None,
             work,
         });
     }
@@ -369,7 +380,7 @@ impl Lanes {
     /// Starts a batch. If it has several commands, it ends with the answer that reaches `answer_bytes_max`.
     #[inline]
     pub fn start(&mut self, mut batch: Batch, answer_bytes_max: u32) -> Start {
-        let op = match &mut batch.entries[..] {
+        let mut op = match &mut batch.entries[..] {
             [only] if only.is_alone || only.task().is_none() => {
                 return Start::Alone(batch.entries.pop().expect("it has one").work);
             }
@@ -377,6 +388,12 @@ impl Lanes {
             all => Op::batch(all.iter_mut().map(Entry::request), answer_bytes_max)
                 .expect("what is no get, put or transaction is alone"),
         };
+        if let (Some(left_over_ms), Op::Batch(all)) = (batch.entries[batch.count() - 1].left_over_ms, &mut op)
+        {
+            // Both times are rounded, and this one must not be too long.
+            let waited_ms = self.replied_ms.saturating_sub(left_over_ms + 1) as u32;
+            all.iter_mut().for_each(|transaction| transaction.waited_ms = waited_ms);
+        }
         self.batches.push(batch);
         Start::Batch(op)
     }
@@ -397,7 +414,13 @@ impl Lanes {
         self.on_answered(rest.sequence);
         let shortfall = BATCH_COUNT_MAX.saturating_sub(rest.count_max);
         self.shortfall = if rest.entries.is_empty() { self.shortfall.min(shortfall) } else { shortfall };
-        for entry in rest.entries.into_iter().rev() {
+        self.replied_ms = rest.replied_ms;
+        if !rest.entries.is_empty() {
+            let new = self.waiting.iter_mut().rev().take_while(|entry| entry.left_over_ms.is_none());
+            new.for_each(|entry| entry.left_over_ms = Some(rest.replied_ms));
+        }
+        for mut entry in rest.entries.into_iter().rev() {
+            entry.left_over_ms.get_or_insert(rest.replied_ms);
             let is_earlier = |other: &Entry| (other.sequence.wrapping_sub(entry.sequence) as i32) < 0;
             self.waiting.insert(self.waiting.partition_point(is_earlier), entry);
         }

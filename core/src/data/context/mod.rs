@@ -16,8 +16,10 @@ mod status;
 mod trace;
 mod upkeep;
 mod wall_clock;
+mod watchers;
 
 pub use merging::{Ack, Origin, refusal_of};
+pub use watchers::{Topic, Watchers};
 
 use super::client::{Refusal, Reply, RequestId};
 use super::io::{Config, Counters, Outbox, Output, ToControl};
@@ -95,6 +97,8 @@ pub struct Context {
     pub peers: Peers,
     /// Parts ask it about the health of peers. They send through [`Context::send_journal`].
     pub transport: Transport,
+    /// Where clients are blocked on the keys that this node owns. `journal/waiters.rs` writes it, and steps read it.
+    pub blocked: Watchers,
     /// What this node lacks.
     pub status: PartitionStatus,
     /// For the store and the shard. Parts send and reply.

@@ -53,6 +53,7 @@ impl Context {
             draft_seeds: Random::named(config.entropy, "drafts"),
             peers: Peers::default(),
             transport: Transport::new(now.mono, &config),
+            blocked: Default::default(),
             status: PartitionStatus::default(),
             out: Outbox::default(),
             bundles: Default::default(),

@@ -15,6 +15,7 @@
 //! | `clock` | tells the time of a step |
 //! | `caller` | a waiting client and its reply |
 //! | `responder` | holds the answers of a sole owner until its writes are durable |
+//! | `handover` | holds the reply to a push until blocked clients have popped |
 //! | `upkeep` | decides when expired keys are swept and caches evict |
 //! | `execute` | runs transactions, and makes a step of their changes |
 //! | `inbox` | holds the requests at a leader, and carries each out once |
@@ -33,6 +34,7 @@ mod client;
 mod clock;
 mod execute;
 mod feed;
+mod handover;
 mod inbox;
 mod parts;
 mod paxos;
@@ -69,8 +71,9 @@ use crate::value::{Transaction, Version, WriteSet};
 use crate::version::{Hlc, Stamp};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
-use caller::{Caller, Submission};
+use caller::{Caller, Replier, Submission};
 use execute::{Built, NotBuilt, RunTools, job_in, journal_of};
+use handover::Handover;
 use parts::Parts;
 use paxos::{Demand, Paxos, ReplyTo, Turn, check_epoch, check_majority, is_sole_owner, may_lead};
 use reads::Reader;
@@ -105,10 +108,13 @@ impl Journals {
                 false => cx.reply(client.id, Reply::Woken(false)),
             };
         }
-        let (transactions, reply_kind) = match transactions_of(op) {
+        let (mut transactions, reply_kind) = match transactions_of(op) {
             Ok(parsed) => parsed,
             Err(refusal) => return cx.refuse(client.id, refusal),
         };
+        if transactions[0].waited_ms > 0 && !cx.view().topology.allows_protocol_8() {
+            transactions.iter_mut().for_each(|transaction| transaction.waited_ms = 0);
+        }
         let write_count = transactions.iter().filter(|transaction| transaction.may_write()).count();
         cx.counters.puts += write_count as u64;
         cx.counters.gets += (transactions.len() - write_count) as u64;
@@ -201,7 +207,7 @@ impl Journals {
         submission: Submission,
         may_write: bool,
     ) -> Option<Submission> {
-        let Parts { batcher, executor, responder, waiters, backlog, .. } = &mut self.parts;
+        let Parts { batcher, executor, responder, handovers, waiters, backlog, .. } = &mut self.parts;
         // A job needs still records, and may renew a key that seems expired. Writes keep their order.
         if !is_sole_owner(cx, id.partition)
             || !cx.store.keeps_no_steps(id)
@@ -220,12 +226,19 @@ impl Journals {
             backlog.on_write_set(cx, responder, (id, before), set);
         };
         let ran = executor.run_alone(cx, step, &submission.transactions, may_write, on_applied);
-        let Some((verdicts, time_ms)) = ran else { return Some(submission) };
+        let Some((verdicts, time_ms, pushes)) = ran else { return Some(submission) };
         if cx.trace.on() {
             trace_alone(cx, id, &submission, may_write);
         }
         let facts = StepFacts { time_ms, acks: 1, stamp: Some(Stamp { hlc: stamp, member: cx.me() }) };
-        responder.reply(cx, id, submission, verdicts, facts);
+        if pushes.is_empty() {
+            responder.reply(cx, id, submission, verdicts, facts);
+        } else {
+            let Submission { caller, transactions } = submission;
+            let reply =
+                Replier { id, facts, full: &[] }.reply(cx, caller.reply_kind, &transactions, verdicts);
+            handovers.begin(cx, Handover::new(id, caller, &transactions, reply, pushes));
+        }
         None
     }
 
@@ -289,6 +302,7 @@ impl Journals {
                         parts.index_next(cx);
                     }
                 }
+                rest.handovers.into_iter().for_each(|handover| parts.handovers.begin(cx, handover));
                 rest.closed.into_iter().for_each(|submission| self.reroute(cx, keyspace, submission));
             }
             Message::Declined { attempt, why, may_be_done } => {
@@ -310,6 +324,12 @@ impl Journals {
             },
             Message::Watch { hash, kind } => parts.waiters.on_watch(cx, from, hash, kind),
             Message::Wake { hash, kind, count } => parts.waiters.on_wake(cx, (id, hash, kind), count),
+            Message::Blocked { hash, kind, waited } => {
+                let now = cx.now().mono;
+                cx.blocked.set(now, (id, hash, kind), from.member, waited)
+            }
+            Message::Serve { push, is_move } => parts.waiters.on_serve(cx, from, push, is_move),
+            Message::Served { hash } => parts.handovers.on_served(cx, &mut parts.responder, from, hash),
             _ => self.paxos.on_message(cx, parts, from, since, message),
         }
     }
@@ -630,10 +650,11 @@ impl Journals {
 
     #[inline]
     pub fn op_count(&self) -> usize {
-        let Parts { batcher, forwarder, rerouter, reads, .. } = &self.parts;
+        let Parts { batcher, forwarder, handovers, rerouter, reads, .. } = &self.parts;
         self.paxos.op_count()
             + batcher.op_count()
             + forwarder.op_count()
+            + handovers.op_count()
             + rerouter.op_count()
             + reads.op_count()
     }
@@ -680,8 +701,12 @@ impl Part for Journals {
     }
 
     fn has_op(&self, op: OpId) -> bool {
-        let Parts { batcher, forwarder, reads, .. } = &self.parts;
-        batcher.has_op(op) || self.paxos.has_op(op) || forwarder.has_op(op) || reads.has_op(op)
+        let Parts { batcher, forwarder, handovers, reads, .. } = &self.parts;
+        batcher.has_op(op)
+            || self.paxos.has_op(op)
+            || forwarder.has_op(op)
+            || reads.has_op(op)
+            || handovers.has_op(op)
     }
 
     // An operation belongs to one part, and the others ignore its timers.
@@ -690,6 +715,7 @@ impl Part for Journals {
         let parts = &mut self.parts;
         parts.schedule.send_soon(parts.batcher.on_deadline(cx, op));
         parts.reads.on_deadline(cx, op);
+        parts.handovers.end(cx, &mut parts.responder, op);
         self.paxos.on_deadline(cx, parts, op);
     }
 

@@ -4,6 +4,7 @@ use super::caller::{Caller, Submission};
 use super::client::{Batcher, Forwarder};
 use super::execute::{Executor, Loading, RunTools, Tools, is_turn_over};
 use super::feed::{Backlog, Listener};
+use super::handover::Handovers;
 use super::inbox::Inbox;
 use super::paxos::{Committed, ReplyTo, StateMachine};
 use super::reads::{ReadOutcome, Reader, Reads};
@@ -27,6 +28,7 @@ use alloc::vec::Vec;
 pub struct Parts {
     pub schedule: Schedule,
     pub responder: Responder,
+    pub handovers: Handovers,
     pub upkeep: Upkeep,
     pub executor: Executor,
     pub inbox: Inbox,
@@ -46,6 +48,7 @@ impl Parts {
         Parts {
             schedule: Schedule::default(),
             responder: Responder::new(),
+            handovers: Handovers::default(),
             upkeep: Upkeep::new(),
             executor: Executor::new(),
             inbox: Inbox::default(),

@@ -54,6 +54,21 @@ impl Responder {
         facts: StepFacts,
     ) {
         let reply = Replier { id, facts, full: &[] }.reply(cx, caller.reply_kind, &transactions, verdicts);
+        self.deliver(cx, id, caller, reply, || {
+            refusal_for(&transactions, Refusal::InDoubt { acks: 0, needed: 1 })
+        });
+    }
+
+    /// The same with a reply that is made. The client gets the `refusal` if the disk fails.
+    #[inline]
+    pub fn deliver(
+        &mut self,
+        cx: &mut Context,
+        id: JournalId,
+        caller: Caller,
+        reply: Reply,
+        refusal: impl FnOnce() -> Refusal,
+    ) {
         let until = cx.until(id.keyspace);
         if matches!(reply, Reply::Refused(_))
             || cx.store.is_applied_safe(id, until)
@@ -61,9 +76,8 @@ impl Responder {
         {
             return cx.reply(caller.client, reply);
         }
-        let refusal = refusal_for(&transactions, Refusal::InDoubt { acks: 0, needed: 1 });
         cx.transport.begin_waits(until.into(), 1);
-        let deadline = caller.deadline(cx);
+        let (refusal, deadline) = (refusal(), caller.deadline(cx));
         cx.store.wait(
             until,
             self.replies.add(HeldReply { caller, reply, refusal, until, deadline }),

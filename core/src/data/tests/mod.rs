@@ -16,6 +16,7 @@ mod strong;
 mod batches;
 mod bundles;
 mod catch_up;
+mod handover;
 mod large_steps;
 mod loads;
 mod pressure;

@@ -16,8 +16,16 @@ fn wait(client: usize, has_ended: bool) -> Op {
     let (group, patience) =
         (GROUPS[client].map(Into::into), Micros::from_secs(if has_ended { 0 } else { 60 }));
     Op::Wait(
-        Wait { keys: vec!["s".into()], kind: Kind::Stream, group, passes_on: has_ended, waiter, patience }
-            .into(),
+        Wait {
+            keys: vec!["s".into()],
+            kind: Kind::Stream,
+            group,
+            passes_on: has_ended,
+            moves: false,
+            waiter,
+            patience,
+        }
+        .into(),
     )
 }
 

@@ -8,7 +8,7 @@ use crate::base::{DecodeError, Epoch, KeyspaceId, MemberId, Micros, PartitionId,
 use crate::message::Ballot;
 use crate::message::data::{read_members, write_members};
 use crate::message::data::{read_refused, refused};
-use crate::value::{Kind, Transaction};
+use crate::value::{Kind, Push, Transaction};
 use crate::version::{Actor, Hlc};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
@@ -146,6 +146,14 @@ impl Message {
             }
             Message::Watch { hash, kind } => numbers(w, 23, &[*hash, *kind as u64]),
             Message::Wake { hash, kind, count } => numbers(w, 24, &[*hash, *kind as u64, *count]),
+            Message::Blocked { hash, kind, waited } => {
+                numbers(w, 44, &[*hash, *kind as u64, waited.map_or(0, |it| it.0 + 1)])
+            }
+            Message::Serve { push, is_move } => {
+                w.u8(45 + u8::from(*is_move));
+                push.encode(w);
+            }
+            Message::Served { hash } => numbers(w, 47, &[*hash]),
             Message::FeedHeads(heads) => {
                 numbers(w, 41, &[heads.len() as u64]);
                 for FeedHead { partition, keyspace, head, kept_after } in heads {
@@ -364,14 +372,16 @@ impl Message {
                 let (from, next) = (r.varint_u32()?, r.varint()?.checked_sub(1).map(|next| next as u32));
                 Message::Keys { from, next, looked_at: r.varint_u32()?, entries: read_pairs(r)? }
             }
-            tag @ (23 | 24) => {
+            tag @ (23 | 24 | 44) => {
                 let (hash, kind) = (r.varint()?, Kind::of(r.u8()?).ok_or(r.error("the type of a value"))?);
-                if tag == 23 {
-                    Message::Watch { hash, kind }
-                } else {
-                    Message::Wake { hash, kind, count: r.varint()? }
+                match tag {
+                    23 => Message::Watch { hash, kind },
+                    24 => Message::Wake { hash, kind, count: r.varint()? },
+                    _ => Message::Blocked { hash, kind, waited: r.varint()?.checked_sub(1).map(Micros) },
                 }
             }
+            tag @ (45 | 46) => Message::Serve { push: Push::decode(r)?, is_move: tag == 46 },
+            47 => Message::Served { hash: r.varint()? },
             _ => return Err(r.error("a message about a journal")),
         })
     }

@@ -4,9 +4,11 @@ use super::*;
 use crate::base::{Random, Reader, Writer};
 use crate::message::DataMessage;
 use crate::value::{
-    Answers, Call, Command, Item, Kind, Response, Script, Span, Stop, Verdict, Version, Watch, WriteSet,
+    Answers, Call, Command, Item, Kind, Push, Response, Script, Span, Stop, Verdict, Version, Watch, WriteSet,
 };
 use alloc::vec;
+
+const PUSH: Push = Push { transaction: 1, member: MemberId(2), hash: 3, kind: Kind::List, count: 4, step: 5 };
 
 fn text(text: &'static str) -> Bytes {
     Bytes::from_static(text.as_bytes())
@@ -27,6 +29,7 @@ fn transaction() -> Transaction {
         watched: vec![(text("a"), Watch::Present(Version::default()))],
         commands: commands.into(),
         batch_bytes_max: 300,
+        waited_ms: 7,
         author: 77,
         reader: 78,
         answer_bytes_max: 9,
@@ -118,6 +121,10 @@ fn samples() -> Vec<DataMessage> {
         Message::Positions { steps: vec![(PartitionId(9), KeyspaceId(1), id)], wants_answer: true },
         Message::Watch { hash: u64::MAX, kind: Kind::List },
         Message::Wake { hash: 3, kind: Kind::Stream, count: 2 },
+        Message::Blocked { hash: 3, kind: Kind::List, waited: Some(Micros(0)) },
+        Message::Blocked { hash: 3, kind: Kind::SortedSet, waited: None },
+        Message::Serve { push: PUSH, is_move: true },
+        Message::Served { hash: u64::MAX },
         Message::Listen(vec![HeadQuery {
             number: 0,
             partition: PartitionId(9),
@@ -202,6 +209,7 @@ fn answers_read_back() {
         verdicts,
         full: vec![MemberId(2)],
         long: vec![(1, crate::base::Micros(12_345))],
+        pushes: vec![PUSH],
     };
     assert_eq!(Answers::decode(&answers.to_bytes()), Ok(answers));
 }

@@ -2,7 +2,8 @@
 //!
 //! A pipeline of `ZADD`s then writes each page of its tree once, as one command with many members does. The
 //! answers are those that the commands would give one by one. If one of them fails, all are taken back and do
-//! run one by one, so errors, limits and waits for the disk have no second form here.
+//! run one by one, so errors, limits and waits for the disk have no second form here. The same holds if a client
+//! is blocked on one of the keys.
 
 use super::collection::Collection;
 use super::hash::{self, Fields};
@@ -68,7 +69,11 @@ impl Additions {
         let (room_bytes, version) =
             (draft.step_bytes_max.saturating_sub(draft.latest().bytes), draft.version);
         draft.begin();
-        let verdicts = run_all(all, draft).ok().filter(|_| draft.latest().bytes <= room_bytes);
+        draft.waited_ms = all.iter().map(|it| it.waited_ms).min().unwrap_or(0);
+        draft.pushes.clear();
+        let verdicts = run_all(all, draft)
+            .ok()
+            .filter(|_| draft.latest().bytes <= room_bytes && draft.pushes.is_empty());
         draft.end(verdicts.is_some());
         match verdicts {
             Some(_) => all.iter().for_each(|_| draft.reseed()),

@@ -276,6 +276,11 @@ impl Call {
         let key_count = self.key_indexes.len().checked_sub(self.definition.keys.len() - 1)?;
         Some(Waiting { kind, timeout_ms, key_count })
     }
+    /// Whether it is a `BLMOVE` or a `BRPOPLPUSH`.
+    pub fn is_blocking_move(&self) -> bool {
+        self.definition.waits.is_some() && self.definition.keys.len() > 1
+    }
+
     /// Whether a call that waits for so many keys can go through them one at a time. Only a pop can.
     pub fn pops_key_by_key(&self, key_count: usize) -> bool {
         self.effect == Effect::Takes && key_count == self.key_indexes.len() && self.group().is_none()

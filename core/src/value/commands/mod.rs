@@ -55,6 +55,7 @@ pub use lifetime::expiry_in;
 pub use listing::{cursor_of, hash_at, place_of};
 pub use response::{Item, Response};
 pub use run::integer;
+pub(super) use stream::news::entry_count;
 pub use stream::news::{News, StreamState};
 pub use stream::rows::{groups_cursor, is_group_row};
 

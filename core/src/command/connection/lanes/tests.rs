@@ -161,3 +161,17 @@ fn a_command_that_spoils_its_batch_is_found_in_few_steps() {
     assert!(batches.concat().into_iter().eq(0..1_000));
     assert!(batches.len() < 25, "{batches:?}");
 }
+
+#[test]
+fn the_rest_of_a_batch_says_for_how_long_it_has_been_left_over() {
+    let (mut lanes, mut waits) = (lanes_of(Scope::Keyspace, &["rpush q a"; 5].join("; ")), Vec::new());
+    for now_ms in [100, 110, 130, 140] {
+        let batch = lanes.take_due(3).pop().unwrap();
+        let sequence = batch.sequence();
+        let Start::Batch(op) = lanes.start(batch, 1_000) else { panic!("they share a batch") };
+        waits.push(op.transactions()[0].waited_ms);
+        let (batch, moment) = (lanes.take_batch(sequence).unwrap(), Moment { now_ms, ..MOMENT });
+        lanes.end_batch(batch.on_reply(&Reply::Batch(done(1)), moment, &mut |_| true));
+    }
+    assert_eq!(waits, [0, 0, 9, 29]);
+}

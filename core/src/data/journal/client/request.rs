@@ -11,6 +11,7 @@ use crate::data::client::{Presence, Refusal};
 use crate::data::context::Context;
 use crate::data::io::{LongTransaction, Output};
 use crate::data::journal::caller::{Caller, Replier, Submission, Verdicts, refusal_for};
+use crate::data::journal::handover::Handover;
 use crate::data::journal::inbox::texts_of;
 use crate::data::journal::paxos::{Leadership, ReplyTo, candidates};
 use crate::data::relay::ReplyKind;
@@ -57,6 +58,8 @@ pub struct Unanswered {
     pub internal: Vec<Verdict>,
     /// The clients that have met a closed journal. None of their transactions is done.
     pub closed: Vec<Submission>,
+    /// The replies that wait for blocked clients.
+    pub handovers: Vec<Handover>,
 }
 
 /// Returns the transaction at that index, with the rest of its batch.
@@ -304,17 +307,25 @@ impl Request {
     }
 
     /// Replies to its clients, all of which have a verdict.
-    pub fn reply(self, cx: &mut Context, Answers { time_ms, verdicts, full, long }: Answers) -> Unanswered {
+    pub fn reply(
+        self,
+        cx: &mut Context,
+        Answers { time_ms, verdicts, full, long, pushes }: Answers,
+    ) -> Unanswered {
         long.into_iter().for_each(|(index, work)| self.report_long(cx, index as usize, work));
         let (acks, stamp) =
             (cx.votes_needed(self.attempts.id.partition), Some(Stamp { hlc: self.stamp, member: cx.me() }));
         let replier =
             Replier { id: self.attempts.id, facts: StepFacts { time_ms, acks, stamp }, full: &full };
         let (mut verdicts, mut at, mut rest) = (verdicts.into_iter(), 0, Unanswered::default());
+        let mut pushes = &pushes[..];
         while let Some(caller) = self.callers.get(at) {
             let batch = batch_at(&self.transactions, at);
             let own: Verdicts = verdicts.by_ref().take(batch.len()).collect();
             at += batch.len();
+            let own_pushes;
+            (own_pushes, pushes) =
+                pushes.split_at(pushes.partition_point(|it| (it.transaction as usize) < at));
             match caller {
                 None => {}
                 Some(Caller { reply_kind: ReplyKind::Nothing, .. }) => rest.internal.extend(own),
@@ -325,7 +336,17 @@ impl Request {
                 }
                 Some(caller) => {
                     let reply = replier.reply(cx, caller.reply_kind, batch, own);
-                    caller.reply(cx, reply);
+                    if own_pushes.is_empty() || !caller.is_client() {
+                        caller.reply(cx, reply);
+                    } else {
+                        rest.handovers.push(Handover::new(
+                            replier.id,
+                            *caller,
+                            batch,
+                            reply,
+                            own_pushes.to_vec(),
+                        ));
+                    }
                 }
             }
         }

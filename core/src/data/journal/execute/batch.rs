@@ -22,7 +22,7 @@ pub fn prefetch(cx: &mut Context, id: JournalId, transactions: &[Transaction]) {
     cx.prefetch_in(id.partition, &wanted);
 }
 
-/// Runs transactions in their order, until one is stopped or they have used up their room or their time.
+/// Runs transactions in their order, until one is stopped or pushes for a blocked client, or they have used up their room or their time.
 /// Returns at least one verdict. If the last one is a stop, the draft must not be applied.
 #[inline]
 pub fn run(
@@ -71,7 +71,7 @@ fn run_several(
         }
         answer_bytes += verdict.message_bytes();
         verdicts.push(verdict);
-        if stop_in(&verdicts).is_some() {
+        if stop_in(&verdicts).is_some() || !draft.pushes().is_empty() {
             break;
         }
     }

@@ -84,7 +84,11 @@ struct StoredAnswers {
 impl StoredAnswers {
     /// Returns their bytes. `all` are those of all answers.
     fn encode(&self, mut answers: Answers, all: &Bytes) -> Bytes {
-        if self.count == answers.verdicts.len() && self.left_out.is_empty() && answers.long.is_empty() {
+        if self.count == answers.verdicts.len()
+            && self.left_out.is_empty()
+            && answers.long.is_empty()
+            && answers.pushes.is_empty()
+        {
             return all.clone();
         }
         self.left_out.iter().for_each(|at| answers.verdicts[*at] = Verdict::Stopped(Stop::AnswerLost));
@@ -185,6 +189,8 @@ impl StepBuilder {
         let (mut stored_count, mut unstored_bytes) = (0, 0);
         let (mut batch_bytes, mut reads) = (0, ReadsInBatches::default());
         let mut additions = Additions::default();
+        // The rest of a batch waits until blocked clients have taken what it has pushed.
+        let mut is_left_over = false;
         while let next @ [transaction, ..] = &request.transactions[answers.verdicts.len()..] {
             let number = answers.verdicts.len() as u32;
             let has_ended = || {
@@ -192,8 +198,8 @@ impl StepBuilder {
                     && !self.sabotage.is(Bug::BatchPassesRefusal)
             };
             if transaction.batch_bytes_max == 0 {
-                batch_bytes = 0;
-            } else if has_ended() || batch_bytes >= u64::from(transaction.batch_bytes_max) {
+                (batch_bytes, is_left_over) = (0, false);
+            } else if is_left_over || has_ended() || batch_bytes >= u64::from(transaction.batch_bytes_max) {
                 answers.verdicts.push(Verdict::Stopped(Stop::Skipped));
                 continue;
             }
@@ -229,6 +235,10 @@ impl StepBuilder {
             }
             self.repeated_count += usize::from(matches!(verdict, Verdict::Stopped(Stop::AnswerTooLarge(_))));
             answers.verdicts.push(verdict);
+            if is_done && !draft.pushes().is_empty() {
+                answers.pushes.extend_from_slice(draft.pushes());
+                is_left_over = true;
+            }
             batch_bytes += bytes;
             self.count(transaction, bytes);
             let time = began_at.map(|began_at| draft.budget.time().since(began_at));

@@ -31,7 +31,8 @@ use crate::data::store::JournalId;
 use crate::data::timing::IN_PLACE_TIME;
 use crate::data::timing::{SWEEP_TURN_TIME, TURN_TIME};
 use crate::message::{Ballot, OpId, StepId};
-use crate::value::{Interpreter, Meter, Stop, Totals, Transaction, Version, WriteSet};
+use crate::value::{Interpreter, Meter, Push, Stop, Totals, Transaction, Version, WriteSet};
+use alloc::vec::Vec;
 use builder::StepBuilder;
 use bytes::Bytes;
 use core::cell::Cell;
@@ -171,7 +172,7 @@ impl Executor {
 
     /// Takes the short way of a sole owner: runs transactions whose records are in memory, and writes only
     /// the records that they change, as the next step under `name`. `on_applied` gets those changes, and the
-    /// step before them. Returns the same as [`Executor::read`], or `None` if nothing was done.
+    /// step before them. Returns the same as [`Executor::read`] and the pushes of the last transaction, or `None` if nothing was done.
     #[inline]
     pub fn run_alone(
         &mut self,
@@ -180,14 +181,14 @@ impl Executor {
         transactions: &[Transaction],
         may_write: bool,
         on_applied: impl FnOnce(&mut Context, &WriteSet, StepId),
-    ) -> Option<(Verdicts, u64)> {
+    ) -> Option<(Verdicts, u64, Vec<Push>)> {
         let setting = Setting::of(cx, &self.quotas, id);
         let mut source = Source::new((&mut *cx, &mut self.unindexed), id, None, &|_| false);
         let mut draft = setting.draft(&mut source, name, None);
         draft.version = version;
         let mut verdicts = batch::run(transactions, &mut draft, None);
         let spent = Spent::of_batch(&mut draft, transactions, &verdicts);
-        let (time_ms, set) = (draft.now_ms(), draft.finish());
+        let (time_ms, pushes, set) = (draft.now_ms(), draft.pushes().to_vec(), draft.finish());
         if stop_in(&verdicts).is_some() {
             return None;
         }
@@ -207,7 +208,7 @@ impl Executor {
             }
         }
         cx.activity.add(cx.now().mono, id, spent);
-        Some((verdicts, time_ms))
+        Some((verdicts, time_ms, pushes))
     }
 
     /// Makes the next step under `name`: first the `chores`, then as many of the requests as it has room and

@@ -1,13 +1,14 @@
 //! The applied records of a journal, as a transaction reads them: on the shard's own thread, or from a job.
 
-use crate::base::{BTreeMap, RecordPage, checksum, checksum_seeded};
+use crate::base::{BTreeMap, MemberId, Micros, RecordPage, checksum, checksum_seeded};
 use crate::data::context::Context;
 use crate::data::io::{Output, Tables};
 use crate::data::store::JournalId;
 use crate::data::store::key::RECORD_PREFIX_BYTES;
+use crate::data::transport::Health;
 use crate::lsm::{self, CacheShards};
 use crate::storage::Storage;
-use crate::value::{Difference, Position, Records, Span, Stop, Version};
+use crate::value::{Difference, Kind, Position, Records, Span, Stop, Version};
 use alloc::boxed::Box;
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::{Buf, Bytes};
@@ -226,6 +227,17 @@ impl<A: Access> Records for Source<'_, '_, A> {
     fn count_difference(&mut self, difference: Difference) {
         let output = Output::Difference(self.id.keyspace, Box::new(difference));
         let _ = self.shard.with(|cx, _| cx.out.push(output));
+    }
+
+    fn blocked_at(&mut self, hash: u64, kind: Kind, waited_ms: u32) -> Vec<MemberId> {
+        let (id, waited) = (self.id, Micros::from_millis(waited_ms.into()));
+        let members = self.shard.with(|cx, _| {
+            let earlier =
+                cx.blocked.of((id, hash, kind)).iter().filter(|it| it.since + waited <= cx.now().mono);
+            let is_heard = |it: &MemberId| cx.transport.health(*it, id.partition) < Health::Silent;
+            earlier.map(|it| it.member).filter(is_heard).collect()
+        });
+        members.unwrap_or_default()
     }
 
     #[inline]

@@ -19,6 +19,7 @@ pub struct Setting {
     keyspace: KeyspaceId,
     partition: PartitionId,
     is_atomic: bool,
+    has_blocked: bool,
     copying: Copying,
     quota: Option<Quota>,
     votes_needed: u8,
@@ -42,6 +43,7 @@ impl Setting {
             keyspace: id.keyspace,
             partition: id.partition,
             is_atomic: cx.view().topology.is_atomic(id.keyspace),
+            has_blocked: !cx.blocked.is_empty() && cx.view().topology.allows_protocol_8(),
             copying: copying_of(cx, id),
             quota: quotas.quota_of(cx, id, &state.summary.totals),
             votes_needed: cx.votes_needed(id.partition),
@@ -75,7 +77,7 @@ impl Setting {
         (draft.seed, draft.keyspace, draft.votes_needed) = (self.seed, self.keyspace, self.votes_needed);
         (draft.key_bytes_max, draft.value_bytes_max) = (self.key_bytes_max, self.value_bytes_max);
         (draft.step_bytes_max, draft.has_all_keys) = (self.step_bytes_max, self.is_atomic);
-        draft.copying = self.copying;
+        (draft.copying, draft.has_blocked) = (self.copying, self.has_blocked);
         // The copy was complete at the switch.
         if self.copying.was_single && self.totals.phase == Phase::Filling {
             draft.set_phase(Phase::Whole);

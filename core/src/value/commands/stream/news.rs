@@ -33,9 +33,14 @@ fn group_in(key: &[u8], record: Option<&[u8]>) -> Option<(u64, Option<Id>)> {
     (*head == [0xff; ID_BYTES]).then(|| (hash_key(name), record.and_then(Group::last_id_in)))
 }
 
+/// Returns how many entries a stream has been given.
+pub fn entry_count(shape: &Shape) -> u64 {
+    shape.length.wrapping_add(shape.marks[REMOVED_COUNT])
+}
+
 /// Returns what changes when a stream gets an entry, or when another stream takes its place.
 fn identity(shape: &Shape) -> (u64, Id, u64) {
-    (shape.id, last_id(shape.marks), shape.length.wrapping_add(shape.marks[REMOVED_COUNT]))
+    (shape.id, last_id(shape.marks), entry_count(shape))
 }
 
 impl StreamState {
