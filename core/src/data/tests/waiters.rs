@@ -4,6 +4,7 @@ use super::batches::{ask, call};
 use super::world::World;
 use crate::base::Micros;
 use crate::data::{Op, Reply, Wait, Waiter};
+use crate::message::{DataMessage, JournalMessage as Message};
 use crate::value::{Item, Kind, Response, Transaction};
 use alloc::{format, vec, vec::Vec};
 
@@ -43,7 +44,10 @@ fn an_entry_wakes_one_consumer_of_each_group_who_passes_on_and_the_end_of_a_grou
             (0..GROUPS.len()).filter(|client| world.reply(requests[*client]).is_some()).collect::<Vec<_>>()
         };
         assert_eq!(woken(&mut world), [0; 0]);
-        ask(&mut world, 0, call("xadd s 1-1 field value"));
+        // Only the step wakes them here. Its answer waits for pops, and these clients send none.
+        world.holds_back = |sent| matches!(&sent.message, DataMessage::Journal(it) if matches!(it.message, Message::Serve { .. }));
+        world.ask((at + 1) % 4, 0, call("xadd s 1-1 field value"));
+        world.run(10);
         assert_eq!(woken(&mut world), [0, 2, 3, 6], "at {at}");
         world.ask(at, 0, wait(0, true));
         assert_eq!(woken(&mut world), [0, 1, 2, 3, 4, 6], "at {at}");
@@ -62,12 +66,13 @@ pub(super) fn transaction(lines: &str) -> Transaction {
 /// itself. The streams `s` and `{s}2` have the same entries, and `g` has read those of `s`.
 fn is_woken_by(lines: &str, (member_count, at): (u16, u16), value_bytes: usize) -> bool {
     let mut world = World::strong(member_count, member_count.min(3) as u8);
-    let run = |world: &mut World, lines: &str| {
-        let reply = ask(world, 0, Op::Run(transaction(lines).into())).0;
-        let Reply::Ran(responses) = &reply else { panic!("{lines}: {reply:?}") };
+    let check = |reply: &Reply, lines: &str| {
+        let Reply::Ran(responses) = reply else { panic!("{lines}: {reply:?}") };
         let mut items = responses.iter().flat_map(Response::items);
         assert!(!items.any(|item| matches!(item, Item::Error(_))), "{lines}: {reply:?}");
     };
+    let run =
+        |world: &mut World, lines: &str| check(&ask(world, 0, Op::Run(transaction(lines).into())).0, lines);
     for key in ["s", "{s}2"] {
         let value = "v".repeat(value_bytes);
         run(&mut world, &format!("xadd {key} 1-1 f {value}; xadd {key} 2-1 f {value}"));
@@ -80,8 +85,14 @@ fn is_woken_by(lines: &str, (member_count, at): (u16, u16), value_bytes: usize) 
     let request = world.ask(at, 0, wait(0, false));
     world.run(5);
     assert_eq!(world.reply(request), None);
-    run(&mut world, lines);
-    world.reply(request).is_some()
+    let change = world.ask(0, 0, Op::Run(transaction(lines).into()));
+    world.run(20);
+    let is_woken = world.reply(request).is_some();
+    // The answer to a push waits until its consumer has ended.
+    world.ask(at, 0, wait(0, true));
+    world.run(10);
+    check(world.reply(change).unwrap(), lines);
+    is_woken
 }
 
 #[test]
