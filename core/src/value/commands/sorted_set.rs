@@ -1,11 +1,11 @@
-//! Sorted sets. `order` has their records, `ranges` the commands on ranges, and `combining` those on several sets.
-//!
-//! Differs from Redis: members of one score that share their first 1,024 bytes are in the order of their hashes.
+//! Sorted sets. `order` has their records, `ranges` the commands on ranges, and `combining` those on several sets. `twins` sorts
+//! the long members whose records cannot show their order.
 
 mod combining;
 mod order;
 mod ranges;
 mod removal;
+mod twins;
 
 pub(super) use order::{SortedSet, key_of};
 
@@ -17,13 +17,14 @@ use super::response::Item;
 use super::run::{Args, Done, Fail, NOT_A_FLOAT, NOT_POSITIVE, Run, SYNTAX, length};
 use super::score::Score;
 use super::set::Operation::{Difference, Intersection, Union};
-use crate::value::{Draft, Kind};
+use crate::value::{Draft, Kind, Span};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use combining::{Output, combine};
 use core::ops::Range;
 use ranges::By;
 use smallvec::SmallVec;
+use twins::Members;
 
 const KIND: Kind = Kind::SortedSet;
 
@@ -81,9 +82,14 @@ pub(super) const COMMANDS: &[Definition] = &[
 ];
 
 impl SortedSet<'_> {
+    /// At most `count` members of a span, in order.
+    pub(super) fn walk(&self, draft: &mut Draft<'_>, span: Span, reverse: bool, count: u64) -> Done<Members> {
+        self.walk_stored(draft, span, reverse, count).map(Members::new)
+    }
+
     /// The score of its members, if they all have the same.
     fn only_score(&self, draft: &mut Draft<'_>) -> Done<Option<Score>> {
-        let mut score_at = |reverse| self.walk(draft, self.span(), reverse, 1)?.next(self, draft);
+        let mut score_at = |reverse| self.walk_stored(draft, self.span(), reverse, 1)?.next(self, draft);
         let ends = score_at(false)?.zip(score_at(true)?);
         Ok(ends.filter(|(least, greatest)| least.0 == greatest.0).map(|((score, _), _)| score))
     }
@@ -214,7 +220,7 @@ fn rank(run: &mut Run<'_, '_>, reverse: bool) -> Done {
     let Some(score) = set.score_of(run.draft, member)? else {
         return run.out.push(if has_score { Item::NullArray } else { Item::Null });
     };
-    let rank = set.rank_of(run.draft, member, score)?;
+    let rank = Members::rank_of(&set, run.draft, member, score)?;
     let rank = if reverse { set.length().saturating_sub(rank + 1) } else { rank };
     if !has_score {
         return run.out.count(rank);

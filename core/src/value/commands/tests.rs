@@ -10,6 +10,7 @@ mod groups;
 mod large;
 mod oversized;
 mod searches;
+mod twins;
 
 use super::collection::{Shape, unpack};
 use super::tree::{self, PAGE_MARK};

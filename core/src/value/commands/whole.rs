@@ -259,7 +259,7 @@ fn push_member(out: &mut Builder, score: Score, member: &[u8]) -> Done {
 /// The elements and the cursor of a [`page`] of a sorted set.
 fn page_by_score(run: &mut Run<'_, '_>, map: Collection<'_>, count: u64) -> Done {
     let set = SortedSet::of(map, run.draft)?;
-    let mut members = set.walk(run.draft, Span::new(run.args.get(1), &[2]), false, u64::MAX)?;
+    let mut members = set.walk_stored(run.draft, Span::new(run.args.get(1), &[2]), false, u64::MAX)?;
     let (place, mut found, mut bytes) = (run.out.open(Item::Array), 0, 0);
     let next = loop {
         match members.next(&set, run.draft)? {

@@ -132,8 +132,8 @@ impl<'k> SortedSet<'k> {
         };
         Ok(rank_of(&span.from)?..rank_of(&span.to)?)
     }
-    /// The rank of a member that has this score.
-    pub fn rank_of(&self, draft: &mut Draft<'_>, member: &[u8], score: Score) -> Done<u64> {
+    /// The rank of the key of a member that has this score.
+    pub fn stored_rank_of(&self, draft: &mut Draft<'_>, member: &[u8], score: Score) -> Done<u64> {
         let key = key_of(score, member);
         if self.is_in_tree(&key) {
             return self.map.indexed_before(draft, &key[1..]);
@@ -162,11 +162,17 @@ impl<'k> SortedSet<'k> {
             }
         }
     }
-    /// At most `count` members of a span, in order.
-    pub fn walk(&self, draft: &mut Draft<'_>, span: Span, reverse: bool, count: u64) -> Done<Members> {
-        let members = Members::of_ranks(self.indexed_ranks(draft, &span)?, reverse, count);
+    /// At most `count` members of a span, in the order of their keys.
+    pub fn walk_stored(
+        &self,
+        draft: &mut Draft<'_>,
+        span: Span,
+        reverse: bool,
+        count: u64,
+    ) -> Done<StoredMembers> {
+        let members = StoredMembers::of_ranks(self.indexed_ranks(draft, &span)?, reverse, count);
         let records = self.unindexed.as_ref().map(|_| self.map.walk(self.unindexed_in(span), reverse, count));
-        Ok(Members { records, ..members })
+        Ok(StoredMembers { records, ..members })
     }
 
     fn is_in_tree(&self, key: &[u8]) -> bool {
@@ -216,7 +222,11 @@ impl<'k> SortedSet<'k> {
     ) -> Done {
         let (indexed, others) = members
             .split_at(members.partition_point(|(score, member)| self.is_in_tree(&key_of(*score, member))));
-        let few = if others.len() as u64 <= REMOVED_ONE_BY_ONE { members } else { indexed };
+        // At an end of the span, a twin may stand in for another one whose key lies outside.
+        let may_have_twins = |it: Option<&(Score, Bytes)>| it.is_some_and(|it| it.1.len() > NAME_BYTES_MAX);
+        let is_span = others.len() as u64 > REMOVED_ONE_BY_ONE
+            && ![indexed.last(), others.first(), others.last()].into_iter().any(may_have_twins);
+        let few = if is_span { indexed } else { members };
         few.iter().try_for_each(|(score, member)| self.remove_from_order(draft, member, *score))?;
         if few.len() < members.len() {
             let bytes_of = |(score, member): &(Score, Bytes)| {
@@ -263,9 +273,9 @@ fn member_in(element: (Bytes, Bytes)) -> Done<(Score, Bytes)> {
     Ok((score, named::split(element, HEAD_BYTES)?.0))
 }
 
-/// Goes through members in the order of their scores. Those that it has passed may be removed meanwhile.
+/// Goes through members in the order of their keys. Those that it has passed may be removed meanwhile.
 #[derive(Debug)]
-pub struct Members {
+pub struct StoredMembers {
     /// Of the members in the tree whose leaves are still to be read.
     ranks: Range<u64>,
     /// Keys of the last leaf. The next one is the last.
@@ -275,16 +285,21 @@ pub struct Members {
     left: u64,
 }
 
-impl Members {
+impl StoredMembers {
     /// At most `count` of these members of the tree.
-    pub fn of_ranks(Range { start, end }: Range<u64>, reverse: bool, count: u64) -> Members {
+    pub fn of_ranks(Range { start, end }: Range<u64>, reverse: bool, count: u64) -> StoredMembers {
         let ranks = if reverse {
             start.max(end.saturating_sub(count))..end
         } else {
             start..end.min(start.saturating_add(count))
         };
-        Members { ranks, keys: Vec::new(), records: None, reverse, left: count }
+        StoredMembers { ranks, keys: Vec::new(), records: None, reverse, left: count }
     }
+
+    pub fn is_reverse(&self) -> bool {
+        self.reverse
+    }
+
     #[inline]
     pub fn next(&mut self, set: &SortedSet<'_>, draft: &mut Draft<'_>) -> Done<Option<(Score, Bytes)>> {
         let Some(left) = self.left.checked_sub(1) else { return Ok(None) };

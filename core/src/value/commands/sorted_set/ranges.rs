@@ -4,8 +4,8 @@ use super::super::named::{NAME_BYTES_MAX, within_memory};
 use super::super::response::Item;
 use super::super::run::{Args, Done, Fail, Run, SYNTAX, indexes};
 use super::super::score::Score;
-use super::order::{self, SortedSet, head_of, span_of};
-use super::removal;
+use super::order::{SortedSet, StoredMembers, head_of, span_of};
+use super::{removal, twins};
 use crate::value::{Draft, REMOVED_ONE_BY_ONE, Span, after};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -165,7 +165,7 @@ impl<'a> Range<'a> {
 
 /// Goes through a range.
 struct Members<'a> {
-    walk: order::Members,
+    walk: twins::Members,
     /// Those of a range by member, and whether it goes backward.
     limits: Option<(Limit<'a>, Limit<'a>, bool)>,
 }
@@ -257,7 +257,7 @@ impl<'a> Query<'a> {
                 };
                 (
                     Members {
-                        walk: order::Members::of_ranks(ranks, self.reverse, end - offset),
+                        walk: twins::Members::new(StoredMembers::of_ranks(ranks, self.reverse, end - offset)),
                         limits: None,
                     },
                     offset,

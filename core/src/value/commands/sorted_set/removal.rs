@@ -4,7 +4,8 @@
 use super::super::named::{self, NAME_BYTES_MAX};
 use super::super::run::{Done, Run};
 use super::super::score::Score;
-use super::order::{Members, SortedSet};
+use super::order::SortedSet;
+use super::twins::Members;
 use crate::value::{CHANGE_BYTES, Draft, ELEMENT_PREFIX_BYTES, Span, Stop, hash_of};
 use alloc::vec::Vec;
 use bytes::Bytes;

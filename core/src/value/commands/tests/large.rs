@@ -6,7 +6,7 @@ use crate::value::element_record;
 
 impl Partition {
     /// Rewrites all lists and sorted sets as format 2 has them.
-    fn drop_trees(&mut self) {
+    pub(super) fn drop_trees(&mut self) {
         for (record_key, record) in self.records.clone().into_iter().filter(|it| key_in(&it.0).is_some()) {
             let held = Held::of_record(&record).unwrap();
             let Some(old) = held
