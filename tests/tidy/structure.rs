@@ -23,7 +23,7 @@ const FOLDERS: &[Folder] = &[
     Folder::new("core/src/data/transport", "disk peers contact heartbeat window chunks"),
     Folder::new(
         "core/src/data/journal",
-        "paxos schedule clock caller responder handover upkeep execute inbox client rerouting reads waiters feed parts",
+        "paxos schedule clock caller responder handover upkeep execute inbox client rerouting reads listings waiters feed parts",
     ),
     Folder::new(
         "core/src/data/journal/paxos",

@@ -1,7 +1,7 @@
 //! Routes the commands about all keys: `SCAN`, `KEYS`, `RANDOMKEY`, `DBSIZE` and `FLUSHDB`.
 //!
 //! They walk over the partitions of their keyspace. In a single keyspace all but `SCAN` are one call instead,
-//! and those that read walk only if that call is refused for a limit. A client of Redis Cluster gets the partitions of
+//! and walk only if its sharding has begun meanwhile. A client of Redis Cluster gets the partitions of
 //! which this node is the master when its command, or its scan, begins.
 
 use super::args::Args;
@@ -89,7 +89,9 @@ pub fn route_all_keys(
         }
         AllKeys::Keys => {
             let (walk, pattern) = (Walk::new(partitions()), Bytes::copy_from_slice(args.get(1)));
-            let call = is_atomic.then(|| Call::of(".fewkeys", &[&pattern]));
+            // An owner of protocol 7 refuses `.fewkeys` among many keys.
+            let name = if view.topology.allows_protocol_8() { ".fewkeys" } else { ".keys" };
+            let call = is_atomic.then(|| Call::of(name, &[&pattern]));
             (TaskKind::Keys { walk, pattern, found: Vec::new(), bytes: 0 }, call)
         }
         AllKeys::RandomKey(dice) => {
@@ -104,7 +106,7 @@ pub fn route_all_keys(
     };
     let walk = Task::boxed(walk);
     Ok(Route::Run(match call {
-        Some(call) => Task::of_step(OneStep::of(call.into())).or_else(Fallback::new(|| Some(walk))),
+        Some(call) => Task::of_step(OneStep::of(call.into())).or_else(Fallback::if_sharded(|| Some(walk))),
         None => walk,
     }))
 }

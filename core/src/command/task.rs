@@ -30,16 +30,12 @@ use crate::command::publication::Publication;
 use crate::command::reply::Replies;
 use crate::data::{Op, Refusal, Reply};
 use crate::ring::{View, targets_of};
-use crate::value::{Command, Difference, Kind, Transaction};
+use crate::value::{Command, Difference, KEYS_BYTES_MAX, KEYS_COUNT_MAX, Kind, Transaction};
 use alloc::{boxed::Box, format, string::ToString, vec, vec::Vec};
 use bytes::Bytes;
 
 /// Most requests of one command in flight: enough to fill a batch, too few to crowd others out.
 const WINDOW: usize = 128;
-/// Most keys that `KEYS` lists.
-const KEYS_COUNT_MAX: usize = 1_000_000;
-/// Most bytes of keys that `KEYS` lists.
-const KEYS_BYTES_MAX: usize = 48 << 20;
 /// Most bytes of values that `MGET` or `EXEC` answers with.
 const GET_BYTES_MAX: usize = 512 << 20;
 /// Takes the place of a command whose values do not fit into the answer of `EXEC` any more.

@@ -28,10 +28,10 @@ pub use budget::{Budget, Meter};
 pub use change::{Change, EventClasses};
 pub use command::{Command, Interpreter, Packed, Script};
 pub use commands::{
-    Additions, Available, Begin, CHUNK_BYTES, Call, Definition, Effect, End, Item, KeySpec, KvOptions, News,
-    OVERSIZED, Response, Shape, Split, StreamState, Waiting, barrier_call, copied_totals, copy_calls,
-    cursor_of, expiry_in, groups_cursor, hash_at, integer, is_group_row, is_oversized, place_of,
-    version_text, without_zeros,
+    Additions, Available, Begin, CHUNK_BYTES, Call, Definition, Effect, End, Item, KEYS_BYTES_MAX,
+    KEYS_COUNT_MAX, KeyList, KeySpec, KvOptions, News, OVERSIZED, Response, Shape, Split, StreamState,
+    Waiting, barrier_call, copied_totals, copy_calls, cursor_of, expiry_in, groups_cursor, hash_at, integer,
+    is_group_row, is_oversized, place_of, version_text, without_zeros,
 };
 pub use content::Content;
 pub use decimal::Decimal;

@@ -120,6 +120,29 @@ fn owners_and_other_nodes_see_a_flush_as_one_step() {
 }
 
 #[test]
+fn keys_among_many_lists_a_key_that_is_being_renamed_once() {
+    // One of four nodes is no owner.
+    for node_count in [1, 4] {
+        let cluster = Cluster::start(node_count, REDIS);
+        let (mut writer, mut number) = (client(&cluster[0], "1"), 0);
+        fill(&mut writer, "k", 61_000);
+        converse(&mut writer, "SET job0 1 => OK");
+        let rename = || {
+            number += 1;
+            converse(&mut writer, &format!("RENAME job{} job{number} => OK", number - 1));
+        };
+        beside(rename, || {
+            for mut lister in cluster.nodes.iter().map(|node| client(node, "1")) {
+                (0..5).for_each(|_| assert_eq!(lister.ask(&["KEYS", "job*"]).unwrap().items().len(), 1));
+                assert_eq!(lister.ask(&["KEYS", "*"]).unwrap().items().len(), 61_001);
+            }
+        });
+        send(&mut writer, "MULTI\nSET new 1\nKEYS new\nEXEC");
+        assert_eq!([(); 4].map(|()| next(&mut writer))[3], "[OK [new]]");
+    }
+}
+
+#[test]
 fn neither_a_flush_nor_a_listing_tears_a_transaction() {
     let cluster = Cluster::start(3, REDIS);
     let [mut one, mut other] = [0, 1].map(|index| client(&cluster[index], "1"));

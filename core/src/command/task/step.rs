@@ -9,7 +9,7 @@ use crate::command::publication::{Publication, encoded_count, may_publish, take_
 use crate::command::queue::Watched;
 use crate::command::reply::Replies;
 use crate::data::{Op, Refusal, Reply};
-use crate::value::{ANSWER_BYTES_MAX, Command, Item, Response, Transaction};
+use crate::value::{ANSWER_BYTES_MAX, Command, Item, KeyList, Response, Transaction};
 use alloc::{boxed::Box, vec::Vec};
 use bytes::Bytes;
 
@@ -194,7 +194,9 @@ impl OneStep {
     /// Its transaction, if a batch can carry that.
     pub fn for_batch(&self) -> Option<&Transaction> {
         let has_key = self.watched.is_empty() || self.transaction.keys().next().is_some();
-        (self.local.is_none() && has_key).then_some(&self.transaction)
+        // Only by itself can a long `KEYS` run outside a step.
+        let is_keys = KeyList::call_in(core::slice::from_ref(&self.transaction)).is_some();
+        (self.local.is_none() && has_key && !is_keys).then_some(&self.transaction)
     }
     /// The request for that. It may be made again until it has a reply.
     pub fn request(&mut self) -> Op {

@@ -22,6 +22,7 @@
 //! | `client` | gets the transactions of this node's clients to a leader |
 //! | `rerouting` | holds transactions through a pause of sharding, and finds their journal afterwards |
 //! | `reads` | runs reads without a step |
+//! | `listings` | lists keys page by page, while steps go on |
 //! | `waiters` | wakes blocked clients |
 //! | `feed` | tells what each step has changed |
 //! | `parts` | passes the events of `paxos` to the others |
@@ -36,6 +37,7 @@ mod execute;
 mod feed;
 mod handover;
 mod inbox;
+mod listings;
 mod parts;
 mod paxos;
 mod reads;
@@ -207,7 +209,8 @@ impl Journals {
         submission: Submission,
         may_write: bool,
     ) -> Option<Submission> {
-        let Parts { batcher, executor, responder, handovers, waiters, backlog, .. } = &mut self.parts;
+        let Parts { batcher, executor, responder, handovers, listings, waiters, backlog, .. } =
+            &mut self.parts;
         // A job needs still records, and may renew a key that seems expired. Writes keep their order.
         if !is_sole_owner(cx, id.partition)
             || !cx.store.keeps_no_steps(id)
@@ -223,6 +226,7 @@ impl Journals {
             (id, self.paxos.sole_ballot(cx, id), Version { actor: batcher.actor(cx), stamp, index: 0 });
         let on_applied = |cx: &mut Context, set: &WriteSet, before| {
             waiters.on_changes(cx, id, set.records());
+            listings.on_changes(cx, (id, &set.removed), set.records());
             backlog.on_write_set(cx, responder, (id, before), set);
         };
         let ran = executor.run_alone(cx, step, &submission.transactions, may_write, on_applied);
@@ -389,8 +393,8 @@ impl Journals {
 
     /// Returns the operations of a peer whose answers wait for the disk, for a read index, or to be sent.
     fn held_ops(&self, cx: &Context, peer: ReplyTo) -> BTreeSet<OpId> {
-        let Parts { responder, reads, importer, .. } = &self.parts;
-        let on_disk = responder.held().chain(reads.held()).chain(importer.held());
+        let Parts { responder, reads, listings, importer, .. } = &self.parts;
+        let on_disk = responder.held().chain(reads.held()).chain(listings.held()).chain(importer.held());
         let ops = on_disk.filter(|to| to.member == peer.member).map(|to| to.op);
         let queued = cx.transport.queued_ops(peer.member, peer.id.partition);
         ops.chain(self.paxos.held_ops(peer.member)).chain(queued).collect()
@@ -590,6 +594,8 @@ impl Journals {
             self.paxos.leadership.nudge(cx, id, cx.store.journal(id).applied().index + 1);
         }
         self.parts.index_next(cx);
+        let outcome = self.parts.listings.tick(cx, &self.paxos.leadership);
+        self.parts.after_read(cx, outcome);
         self.parts.waiters.tick(cx);
         self.parts.listener.tick(cx);
         self.parts.backlog.tick(now);
@@ -650,13 +656,14 @@ impl Journals {
 
     #[inline]
     pub fn op_count(&self) -> usize {
-        let Parts { batcher, forwarder, handovers, rerouter, reads, .. } = &self.parts;
+        let Parts { batcher, forwarder, handovers, rerouter, reads, listings, .. } = &self.parts;
         self.paxos.op_count()
             + batcher.op_count()
             + forwarder.op_count()
             + handovers.op_count()
             + rerouter.op_count()
             + reads.op_count()
+            + listings.op_count()
     }
 
     /// Checks the invariants of its parts, and those between them.
@@ -677,7 +684,11 @@ impl Part for Journals {
         let parts = &mut self.parts;
         match token.part {
             PartId::Journal => parts.on_loaded(cx, token),
-            PartId::Listing => parts.reads.on_page(cx, &mut parts.responder, token, page),
+            PartId::Listing => {
+                let outcome =
+                    parts.listings.on_page(cx, (&mut parts.responder, &self.paxos.leadership), token, page);
+                parts.after_read(cx, outcome);
+            }
             PartId::Import => {
                 if let Some((leader, answer)) =
                     parts.importer.on_page(cx, token, page, paxos::has_void_data(cx))

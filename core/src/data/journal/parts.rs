@@ -6,6 +6,7 @@ use super::execute::{Executor, Loading, RunTools, Tools, is_turn_over};
 use super::feed::{Backlog, Listener};
 use super::handover::Handovers;
 use super::inbox::Inbox;
+use super::listings::Listings;
 use super::paxos::{Committed, ReplyTo, StateMachine};
 use super::reads::{ReadOutcome, Reader, Reads};
 use super::rerouting::Rerouter;
@@ -36,6 +37,7 @@ pub struct Parts {
     pub forwarder: Forwarder,
     pub rerouter: Rerouter,
     pub reads: Reads,
+    pub listings: Listings,
     pub importer: Importer<ReplyTo>,
     pub indexer: Indexer,
     pub waiters: Waiters,
@@ -56,6 +58,7 @@ impl Parts {
             forwarder: Forwarder::default(),
             rerouter: Rerouter::default(),
             reads: Reads::new(),
+            listings: Listings::new(),
             importer: Importer::new(),
             indexer: Indexer::default(),
             waiters: Waiters::default(),
@@ -93,6 +96,7 @@ impl Parts {
             ReadOutcome::Nothing => {}
             ReadOutcome::Loaded(id) => self.schedule.run_soon(id),
             ReadOutcome::NeedsStep(id, submission) => self.submit(cx, Some((id, submission))),
+            ReadOutcome::Lists(id, reader) => self.listings.begin(cx, id, reader),
         }
     }
 
@@ -164,6 +168,7 @@ impl StateMachine for Parts {
             self.waiters.on_flush(cx, id);
         }
         self.waiters.on_changes(cx, id, step.changes());
+        self.listings.on_changes(cx, (id, &step.removed), step.changes());
         self.backlog.on_step(cx, &mut self.responder, id, step);
     }
 

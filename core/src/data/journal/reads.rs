@@ -1,21 +1,19 @@
-//! Runs reads and lists keys without a step, at any owner, once their read index is applied.
+//! Runs reads without a step, at any owner, once their read index is applied.
 //!
 //! A batch is one reader: its keys are loaded together, and then it runs in order. A reader that meets an
-//! expired key, or whose first transaction is long, goes into a step.
+//! expired key, or whose first transaction is long, goes into a step. A `KEYS` goes to `listings.rs` instead.
 
-use super::caller::Submission;
+use super::caller::{Submission, Verdicts};
 use super::execute::{Executor, Loading, Loads, RunTools, stop_in};
 use super::paxos::{self, ReplyTo};
 use super::responder::Responder;
 use crate::data::calls::StepFacts;
 use crate::data::client::{Refusal, Requester};
 use crate::data::context::Context;
-use crate::data::pending::{Continuations, Ops, PartId, Token};
-use crate::data::store::key::RECORD_PREFIX_BYTES;
-use crate::data::store::{ByJournal, HashPage, JournalId, PageRange, PageResult, Paging};
-use crate::data::transport::DiskWait;
+use crate::data::pending::{Ops, PartId};
+use crate::data::store::{ByJournal, JournalId};
 use crate::message::{Decline, JournalMessage as Message, KeyRange, OpId, RefusedWhy};
-use crate::value::{Answers, BEHIND_KEYS, Held, Stop, Transaction, key_in, key_record};
+use crate::value::{Answers, KeyList, Stop, Transaction};
 use alloc::{collections::VecDeque, vec::Vec};
 use bytes::Bytes;
 
@@ -36,6 +34,8 @@ pub enum ReadOutcome {
     Loaded(JournalId),
     /// It has to go into a step of that journal.
     NeedsStep(JournalId, Submission),
+    /// It reads the keys of that journal page by page.
+    Lists(JournalId, Reader),
 }
 
 #[derive(Debug, Clone)]
@@ -44,8 +44,6 @@ pub struct Reads {
     loads: Ops<Read>,
     /// Readers that run when the driver lends its tables.
     loaded: ByJournal<VecDeque<Read>>,
-    /// Listings that are being read, with the generation of their journal's records.
-    listings: Continuations<(ReplyTo, KeyRange, u64)>,
 }
 
 /// A reader whose read index is applied.
@@ -96,8 +94,30 @@ impl Reader {
         ReadOutcome::Nothing
     }
 
+    /// Answers it with the verdicts of its first transactions.
+    #[inline]
+    pub fn answer(
+        self,
+        cx: &mut Context,
+        responder: &mut Responder,
+        id: JournalId,
+        verdicts: Verdicts,
+        time_ms: u64,
+    ) {
+        match self {
+            Reader::Client(submission) => {
+                responder.reply(cx, id, submission, verdicts, StepFacts::of_read(time_ms))
+            }
+            Reader::Peer(to, _) | Reader::List(to, _) => {
+                let bytes =
+                    Answers { time_ms, verdicts: verdicts.into_vec(), ..Answers::default() }.to_bytes();
+                responder.send(cx, to, Message::Answer { attempt: 0, bytes });
+            }
+        }
+    }
+
     /// Returns its transactions. A listing has none.
-    fn transactions(&self) -> &[Transaction] {
+    pub fn transactions(&self) -> &[Transaction] {
         match self {
             Reader::Client(submission) => &submission.transactions,
             Reader::Peer(_, transactions) => transactions,
@@ -105,7 +125,7 @@ impl Reader {
         }
     }
 
-    fn peer(&self) -> Option<ReplyTo> {
+    pub fn peer(&self) -> Option<ReplyTo> {
         if let Reader::Peer(to, _) | Reader::List(to, _) = self { Some(*to) } else { None }
     }
 }
@@ -125,11 +145,7 @@ impl paxos::Reader for Reader {
 
 impl Reads {
     pub fn new() -> Reads {
-        Reads {
-            loads: Ops::default(),
-            loaded: ByJournal::default(),
-            listings: Continuations::new(PartId::Listing),
-        }
+        Reads { loads: Ops::default(), loaded: ByJournal::default() }
     }
 
     /// Takes a reader whose read index is applied. It runs at once, unless it is likely to need the driver's
@@ -174,13 +190,18 @@ impl Reads {
         {
             return reader.give_up(cx, id);
         }
-        if let Reader::List(to, range) = reader {
-            self.begin_listing(cx, to, range);
-            return ReadOutcome::Nothing;
+        if let Reader::List(..) = reader {
+            return ReadOutcome::Lists(id, reader);
         }
         let (verdicts, time_ms) =
             executor.read(cx, (id, reader.transactions()), &loads, tools.as_deref_mut());
         match (stop_in(&verdicts), reader) {
+            (
+                Some(Stop::NotInMemory | Stop::NeedsStep | Stop::NoTime | Stop::TooLong | Stop::TooLarge),
+                reader,
+            ) if KeyList::call_in(reader.transactions()).is_some() => {
+                return ReadOutcome::Lists(id, reader);
+            }
             (Some(Stop::NotInMemory), reader) if !loads.is_over() => {
                 return self.load(cx, executor, Read { id, reader, loads }, tools);
             }
@@ -190,14 +211,7 @@ impl Reads {
             ) => {
                 return reader.give_up(cx, id);
             }
-            (_, Reader::Client(submission)) => {
-                responder.reply(cx, id, submission, verdicts, StepFacts::of_read(time_ms))
-            }
-            (_, Reader::Peer(to, _) | Reader::List(to, _)) => {
-                let bytes =
-                    Answers { time_ms, verdicts: verdicts.into_vec(), ..Answers::default() }.to_bytes();
-                responder.send(cx, to, Message::Answer { attempt: 0, bytes });
-            }
+            (_, reader) => reader.answer(cx, responder, id, verdicts, time_ms),
         }
         ReadOutcome::Nothing
     }
@@ -265,43 +279,6 @@ impl Reads {
         self.loads.remove(op);
     }
 
-    // --- listing keys ---
-
-    fn begin_listing(&mut self, cx: &mut Context, to: ReplyTo, keys: KeyRange) {
-        let range = PageRange {
-            from: cx.store.record_key(to.id, &key_record(keys.from, b"")),
-            to: cx.store.record_key(to.id, BEHIND_KEYS),
-            limit: keys.limit.clamp(1, cx.page_limit()),
-            bytes_max: 1 << 20,
-        };
-        cx.transport.begin_waits(DiskWait::Read, 1);
-        cx.read_page(range, Paging::ByHash, self.listings.add((to, keys, cx.store.generation_of(to.id))));
-    }
-
-    /// Answers a listing with its page, unless the records were replaced or retired meanwhile.
-    pub fn on_page(&mut self, cx: &mut Context, responder: &mut Responder, token: Token, page: PageResult) {
-        cx.transport.end_wait(DiskWait::Read, true);
-        let (to, KeyRange { from, with_expired, .. }, generation) = self.listings.take(token);
-        let Some(page) = page
-            .ok()
-            .filter(|_| cx.store.generation_of(to.id) == generation && !cx.is_retired(to.id))
-            .map(HashPage::from)
-        else {
-            return decline(cx, to, RefusedWhy::Storage);
-        };
-        let (now_ms, mut entries) = (cx.listed_at_ms(with_expired), Vec::new());
-        for (engine_key, record) in &page.entries {
-            let held = Held::of_record(record).ok().filter(|held| held.lives_at(now_ms));
-            if let Some(((_, key), held)) = key_in(&engine_key[RECORD_PREFIX_BYTES..]).zip(held) {
-                let kind = usize::from(held.kind.for_clients() as u8);
-                entries
-                    .push((engine_key.slice_ref(key), Bytes::from_static(&[0, 1, 2, 3, 4, 5][kind..=kind])));
-            }
-        }
-        let (next, looked_at) = (page.next.map(|next| next.hash), page.entries.len() as u32);
-        responder.send(cx, to, Message::Keys { from, entries, next, looked_at });
-    }
-
     // --- its state ---
 
     /// Whether that read of a peer is loaded, and waits for its turn.
@@ -312,10 +289,7 @@ impl Reads {
 
     /// Returns the peers whose answers wait for the disk.
     pub fn held(&self) -> impl Iterator<Item = ReplyTo> {
-        self.loads
-            .iter()
-            .filter_map(|(_, read)| read.reader.peer())
-            .chain(self.listings.iter().map(|it| it.0))
+        self.loads.iter().filter_map(|(_, read)| read.reader.peer())
     }
 
     pub fn has_op(&self, op: OpId) -> bool {

@@ -18,6 +18,7 @@ mod bundles;
 mod catch_up;
 mod handover;
 mod large_steps;
+mod listings;
 mod loads;
 mod pressure;
 mod registers;

@@ -67,6 +67,9 @@ pub(super) struct World {
     pub turn_time: Option<Micros>,
     /// Whether reads of single keys from the tables never end.
     pub stalls_reads: bool,
+    /// Whether pages wait for [`World::finish_reads`].
+    pub holds_reads: bool,
+    held_reads: Vec<(MemberId, u64, Work)>,
     /// How long a member does nothing else when it writes more than a MiB to its log.
     pub large_write_pause: Option<Micros>,
     paused_until: BTreeMap<u16, Micros>,
@@ -128,6 +131,8 @@ impl World {
             patience: PATIENCE,
             turn_time: None,
             stalls_reads: false,
+            holds_reads: false,
+            held_reads: Vec::new(),
             large_write_pause: None,
             paused_until: BTreeMap::new(),
             replies: BTreeMap::new(),
@@ -305,6 +310,9 @@ impl World {
                 }
                 Output::LogSync(sync) => shard.handle(now, Input::LogSync(sync.run(disk))),
                 Output::Work { work: Work::Read(..), .. } if self.stalls_reads => {}
+                Output::Work { id, work: work @ Work::Scan(..) } if self.holds_reads => {
+                    self.held_reads.push((me, id, work))
+                }
                 Output::Work { id, work } => {
                     let done: WorkDone = Work::run(work, disk, cache);
                     shard.handle(now, Input::Work { id, done });
@@ -330,6 +338,16 @@ impl World {
             }
         }
     }
+
+    /// Reads the pages that wait.
+    pub fn finish_reads(&mut self) {
+        for (member, id, work) in core::mem::take(&mut self.held_reads) {
+            let now = self.clocks_of(member);
+            let Member { shard, disk, cache, .. } = &mut self.members[usize::from(member.0)];
+            shard.handle(now, Input::Work { id, done: Work::run(work, disk, cache) });
+        }
+    }
+
     /// The messages that were held back arrive after all.
     pub fn let_go(&mut self) {
         self.holds_back = |_| false;

@@ -23,10 +23,10 @@ const SCAN_COUNT_MAX: u64 = 10_000;
 const SCAN_READS_MAX: u64 = 64;
 /// `DBSIZE` leaves out about so many expired keys that are not removed yet, as in other keyspaces.
 const ENDED_COUNT_MAX: u64 = 16_384;
-/// A `KEYS` by itself is one call in a keyspace of up to so many keys and bytes.
+/// A `KEYS` by itself may hold up the writes in a keyspace of up to so many keys and bytes.
 const LISTED_COUNT_MAX: u64 = 50_000;
 const LISTED_BYTES_MAX: u64 = 32 << 20;
-/// A call that a walk can replace holds up the writes for at most so long.
+/// It does so for at most this long.
 const BRIEF_TIME: Micros = Micros::from_secs(1);
 /// `RANDOMKEY` chooses among about so many neighbours, or among those that so many reads find.
 const CANDIDATE_COUNT: u64 = 32;
@@ -36,8 +36,8 @@ pub(super) const COMMANDS: &[Definition] = &[
     Definition::new(".keys", 2, &[], Reads, keys),
     Definition::new(".scan", -2, &[], Reads, scan),
     Definition::new(".dbsize", 1, &[], Reads, count),
-    Definition::new(".fewkeys", 2, &[], Reads, |run| briefly(run, few_keys)),
-    Definition::new(".randomkey", -1, &[], Reads, |run| briefly(run, random_key)),
+    Definition::new(".fewkeys", 2, &[], Reads, few_keys),
+    Definition::new(".randomkey", -1, &[], Reads, random_key),
     Definition::new(".flush", -1, &[], Removes, flush),
 ];
 
@@ -76,10 +76,15 @@ struct Query<'a> {
 impl Query<'_> {
     fn matches(&self, draft: &mut Draft<'_>, key: &[u8], record: &Bytes) -> Result<bool, Stop> {
         let held = Held::of_record(record).map_err(|_| Stop::Unreadable)?;
-        Ok(self.type_name.is_none_or(|name| Kind::named(name) == Some(held.kind.for_clients()))
-            && glob_matches_charged(self.pattern, key, |bytes| draft.charge(bytes as u64 / 32))?
+        let is_match = self.type_name.is_none_or(|name| Kind::named(name) == Some(held.kind.for_clients()))
+            && glob_matches_charged(self.pattern, key, |bytes| draft.charge(bytes as u64 / 32))?;
+        match is_match && !held.lives_at(draft.now_ms()) {
+            false => Ok(is_match),
+            // A step that is under way may renew it.
+            true if draft.only_reads => Err(Stop::NeedsStep),
             // One clock alone may not end a key.
-            && (held.lives_at(draft.now_ms()) || held.lives_at(draft.agreed_ms()?)))
+            true => Ok(held.lives_at(draft.agreed_ms()?)),
+        }
     }
     /// The matching keys from a hash on, and the hash at which to go on. Keys of one hash stay together.
     fn list(&self, draft: &mut Draft<'_>, from: u32) -> Done<(Vec<Bytes>, Option<u32>)> {
@@ -131,23 +136,21 @@ fn keys(run: &mut Run<'_, '_>) -> Done {
     answer(run, &found)
 }
 
-/// Runs a command with at most [`BRIEF_TIME`].
-fn briefly(run: &mut Run<'_, '_>, command: fn(&mut Run<'_, '_>) -> Done) -> Done {
-    let (ends_at, time) = (run.draft.budget.ends_at(), run.draft.budget.time());
-    run.draft.budget.end_at(ends_at.min(time + BRIEF_TIME));
-    let done = command(run);
-    run.draft.budget.end_at(ends_at);
-    // Moving the end puts off the next look at the meter, so a long run of these calls would never have one.
-    if time < ends_at { done } else { Err(Stop::TooLong.into()) }
-}
-
-/// `KEYS` by itself. After [`Stop::TooLarge`] its client walks instead, which needs no agreed time either.
+/// `KEYS` by itself. After [`Stop::TooLarge`] or [`Stop::TooLong`] an owner makes a `KeyList` instead, which holds up no
+/// write and needs no agreed time.
 fn few_keys(run: &mut Run<'_, '_>) -> Done {
     check_keyspace(run.draft)?;
-    let totals = run.draft.latest().totals;
-    match (totals.keys <= LISTED_COUNT_MAX && totals.bytes <= LISTED_BYTES_MAX).then(|| keys(run)) {
-        None | Some(Err(Fail::Stop(Stop::NoTime))) => Err(Stop::TooLarge.into()),
-        Some(done) => done,
+    let (totals, ends_at, time) =
+        (run.draft.latest().totals, run.draft.budget.ends_at(), run.draft.budget.time());
+    if totals.keys > LISTED_COUNT_MAX || totals.bytes > LISTED_BYTES_MAX {
+        return Err(Stop::TooLarge.into());
+    }
+    run.draft.budget.end_at(ends_at.min(time + BRIEF_TIME));
+    let done = keys(run);
+    run.draft.budget.end_at(ends_at);
+    match done {
+        Err(Fail::Stop(Stop::NoTime)) => Err(Stop::TooLarge.into()),
+        done => done,
     }
 }
 
@@ -221,6 +224,10 @@ fn count(run: &mut Run<'_, '_>) -> Done {
         Span { from: end_record(totals.first_end, b""), to: end_record((now_ms.saturating_add(1), 0), b"") };
     while totals.may_have_ended(now_ms) && ended < ENDED_COUNT_MAX && !rest.is_empty() {
         ended += run.draft.scan(&mut rest, false, PAGE_COUNT_MAX)?.len() as u64;
+    }
+    // A step that is under way may renew one of them.
+    if ended > 0 && run.draft.only_reads {
+        return Err(Stop::NeedsStep.into());
     }
     run.out.count(totals.keys.saturating_sub(ended))
 }

@@ -56,7 +56,7 @@ pub enum AfterDecline {
 pub struct Unanswered {
     /// The verdicts of the transactions that this node has submitted itself.
     pub internal: Vec<Verdict>,
-    /// The clients that have met a closed journal. None of their transactions is done.
+    /// The clients that have met a closed journal, or whose `KEYS` is too long for a step. None of their transactions is done.
     pub closed: Vec<Submission>,
     /// The replies that wait for blocked clients.
     pub handovers: Vec<Handover>,
@@ -65,6 +65,12 @@ pub struct Unanswered {
 /// Returns the transaction at that index, with the rest of its batch.
 fn batch_at(transactions: &[Transaction], at: usize) -> &[Transaction] {
     &transactions[at..=at + transactions[at + 1..].iter().take_while(|it| it.batch_bytes_max > 0).count()]
+}
+
+/// Whether it is a `KEYS` that went into a step, and has to run as a read again.
+fn is_long_keys(batch: &[Transaction], verdicts: &[Verdict]) -> bool {
+    matches!(verdicts, [Verdict::Stopped(Stop::TooLarge | Stop::TooLong)])
+        && batch[0].only_call().is_some_and(|call| call.definition.name == ".fewkeys")
 }
 
 impl Request {
@@ -334,6 +340,12 @@ impl Request {
                 {
                     rest.closed.push(Submission { caller: *caller, transactions: batch.into() })
                 }
+                Some(caller) if is_long_keys(batch, &own) => match cx.now().mono < caller.deadline(cx) {
+                    true => rest.closed.push(Submission { caller: *caller, transactions: batch.into() }),
+                    false => {
+                        caller.refuse(cx, Refusal::TryAgain("no owner could list all keys in time; use SCAN"))
+                    }
+                },
                 Some(caller) => {
                     let reply = replier.reply(cx, caller.reply_kind, batch, own);
                     if own_pushes.is_empty() || !caller.is_client() {
