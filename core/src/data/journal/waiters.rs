@@ -96,16 +96,16 @@ struct Queue {
 
 impl Queue {
     /// Returns the waiters from the first one of a group on.
-    fn from_group(&self, group: Group) -> impl Iterator<Item = &(Group, Waiter)> {
+    fn starting_at(&self, group: Group) -> impl Iterator<Item = &(Group, Waiter)> {
         self.waiters.range((group, Waiter { since: Micros(0), client: 0, part: 0 })..)
     }
 
     /// Returns the first waiter of each consumer group, and the first that has no group.
     fn firsts(&self) -> impl Iterator<Item = &(Group, Waiter)> {
         let next = |(group, _): &&(Group, Waiter)| {
-            self.from_group(Some(group.map_or(Some(0), |it| it.checked_add(1))?)).next()
+            self.starting_at(Some(group.map_or(Some(0), |it| it.checked_add(1))?)).next()
         };
-        core::iter::successors(self.from_group(None).next(), next)
+        core::iter::successors(self.starting_at(None).next(), next)
     }
 }
 
@@ -265,7 +265,7 @@ impl Waiters {
         at: Micros,
     ) {
         let (Some(queue), mut first) = (self.queues.get(&topic), Vec::new()) else { return };
-        for (_, waiter) in queue.from_group(group).take_while(|it| it.0 == group) {
+        for (_, waiter) in queue.starting_at(group).take_while(|it| it.0 == group) {
             if count == 0 {
                 break;
             }
@@ -423,7 +423,7 @@ impl Waiters {
             self.on_wake(cx, (id, hash, kind), count);
         }
         let service = Service { from, came_at: cx.now().mono, count, is_move };
-        self.queues.entry((id, hash, kind)).or_insert_with(Queue::default).services.push(service);
+        self.queues.entry((id, hash, kind)).or_default().services.push(service);
         self.settle(cx, (id, hash, kind));
     }
 
