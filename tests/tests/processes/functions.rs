@@ -295,7 +295,11 @@ fn libraries_are_in_backups() {
     let (second, backup) = (Cluster::start(2, &REDIS_MODE), cluster.root().join("backup"));
     load(&mut second[0].client(), &stock(3));
     let restore = ["restore", text(&backup), "--into-cluster", "--admin", &second[0].url()];
-    done(&restore);
+    let partly = kvorum_tests::node::kvorum(&restore);
+    assert!(
+        partly.status.code() == Some(3) && kvorum_tests::node::complaint(&partly).contains("stock"),
+        "{partly:?}"
+    );
     converse(&mut second[1].client(), "FCALL keyless 0 => 3\nFCALL other 0 => 1");
     done(&[&restore[..], &["--overwrite"]].concat());
     converse(&mut second[1].client(), "FCALL keyless 0 => 1");
