@@ -82,12 +82,12 @@ fn into_cluster(options: &RestoreOptions) -> Result<String, Failure> {
     };
     // The limits come after the keys, because a cache may have been above its size.
     let written = decide(&creations).and_then(|()| write_keys(&backup, admin)).and_then(|()| decide(&limits));
-    let notes = written.and_then(|()| Ok(add_libraries(&backup, admin, options.overwrite)? + &users_note));
+    let written = written.and_then(|()| add_libraries(&backup, admin, options.overwrite));
     let login = match is_closed {
         true => ". It has the backup's user `default` now, so log in as an administrator of the backup",
         false => "",
     };
-    let notes = notes.map_err(|why| Failure {
+    written.map_err(|why| Failure {
         message: format!(
             "{why}\nThe cluster holds only a part of the backup: fix the cause, and run this again with --overwrite{login}"
         ),
@@ -95,7 +95,7 @@ fn into_cluster(options: &RestoreOptions) -> Result<String, Failure> {
     })?;
     let unset = unset_settings(&backup, admin)
         .unwrap_or_else(|why| format!("\nIts limits could not be checked: {why}"));
-    Ok(format!("The cluster is restored.\n{manifest}{changes}{notes}{unset}"))
+    Ok(format!("The cluster is restored.\n{manifest}{changes}{users_note}{unset}"))
 }
 
 /// Names the settings of the backup that are left to the operator.
@@ -140,7 +140,7 @@ fn change_of(number: u8, was_single: bool) -> String {
     match was_single {
         true => format!(
             "\nKeyspace {number} was single in the backup, and is sharded here: a transaction, a script or a command on \
-             keys of several slots is refused or is not atomic, and a pipeline keeps its order only within a slot."
+             keys of several slots is refused, unless --allow-split lets it run in parts, and a pipeline keeps its order only within a slot."
         ),
         false => format!(
             "\nKeyspace {number} was sharded in the backup, and is single here: any transaction or script is atomic, and \
@@ -246,8 +246,8 @@ fn write_keys(backup: &Backup, admin: &AdminOptions) -> Result<(), String> {
     })
 }
 
-/// Loads the function libraries, and names those that the cluster keeps.
-fn add_libraries(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Result<String, String> {
+/// Loads the function libraries. `Err` also names those for which the cluster keeps other code.
+fn add_libraries(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Result<(), String> {
     let all = &backup.topology.libraries;
     let mut codes: Codes =
         all.all().iter().map(|it| (it.name.escape_ascii().to_string(), it.code().clone())).collect();
@@ -258,10 +258,13 @@ fn add_libraries(backup: &Backup, admin: &AdminOptions, overwrites: bool) -> Res
         kept.extend(codes.extract_if(.., is_other).map(|(name, _)| name));
     }
     libraries::load(admin, &codes).map_err(|why| format!("the cluster refuses function libraries:{why}"))?;
-    Ok(match kept.join(", ") {
-        names if names.is_empty() => names,
-        names => format!("\nThe cluster has other code for these function libraries, and keeps it: {names}."),
-    })
+    match kept.is_empty() {
+        true => Ok(()),
+        false => Err(format!(
+            "the cluster has other code for these function libraries, and keeps it: {}",
+            kept.join(", ")
+        )),
+    }
 }
 
 /// Returns what the operator has to know, and a new `Authorization` header if the user `default` was replaced.
