@@ -63,7 +63,8 @@ pub struct Task {
     pub(super) difference: Option<Box<Difference>>,
 }
 
-/// Makes the task that takes the place of a step that is too large or too long, or whose keyspace has been sharded.
+/// Makes the task that takes the place of a step whose keyspace has been sharded. With `--allow-split` it also replaces one that is too
+/// large or too long.
 pub(super) struct Fallback {
     make: Box<dyn FnOnce() -> Option<Box<Task>> + Send>,
     is_for_limits: bool,
@@ -172,15 +173,10 @@ impl Task {
     pub fn of_step(step: OneStep) -> Box<Task> {
         Task::boxed(TaskKind::Step(Box::new(step)))
     }
-    /// The same, with what is done instead if it is refused for a limit.
+    /// The same, with what is done instead if it is refused.
     pub(super) fn or_else(mut self: Box<Task>, fallback: Fallback) -> Box<Task> {
         self.fallback = Some(fallback);
         self
-    }
-
-    /// Whether anything is done instead if it is refused for a limit.
-    pub(super) fn has_fallback(&self) -> bool {
-        self.fallback.as_ref().is_some_and(|fallback| fallback.is_for_limits)
     }
 
     /// The same, with what sharding would change of it. That is looked for only if all its keys can change in one step.

@@ -530,10 +530,6 @@ fn batch_of(
 
 /// The commands of the step and the parts of its answer, if they can be one step.
 fn as_one_step(commands: &[Due], watched: &[Watched], scope: Scope) -> Option<(Vec<Command>, Vec<Part>)> {
-    // A `KEYS` that is alone stays the plain command, which walks where one call is refused.
-    if matches!((commands, watched), ([Due::Planned(Step::Run(task))], []) if task.has_fallback()) {
-        return None;
-    }
     let mut keys: Vec<&[u8]> = watched.iter().map(|watched| &watched.key[..]).collect();
     for due in commands {
         keys.extend(due.keys()?);
