@@ -20,6 +20,7 @@ use super::reply::Replies;
 use super::route::{Route, check_arguments, route, route_basic, with_room};
 use super::scope::{Caller, Scope, needs_split, needs_strong};
 use super::task::{Batch, Fallback, OneStep, Part, Shape, Step, Task, TaskKind};
+use super::verb::Verb;
 use crate::base::{BTreeMap, KeyspaceId, Slot};
 use crate::data::Op;
 use crate::ring::{SameSlot, slot_of};
@@ -45,11 +46,7 @@ impl Queued {
         let is_checked = call.definition.is_basic && caller.may_run_in_parts();
         match route(call.clone(), false, caller) {
             // As in Redis, that is its answer, and the other commands are done.
-            Err(error) if error.code == "ERR" && !is_checked => {
-                let mut encoded = Vec::new();
-                Replies::new(&mut encoded, caller.protocol).error(error.code, &error.message);
-                Ok((Queued::Encoded(encoded), None))
-            }
+            Err(error) if error.code == "ERR" && !is_checked => Ok((Queued::failing(&error, caller), None)),
             Err(error) => Err(error),
             Ok(Route::Ask { op: Op::Put { w, .. } | Op::Delete { w, .. }, .. }) => {
                 Ok((Queued::Call(call), w))
@@ -57,6 +54,36 @@ impl Queued {
             Ok(_) if is_checked => check_arguments(&call, caller).map(|()| (Queued::Call(call), None)),
             Ok(_) => Ok((Queued::Call(call), None)),
         }
+    }
+
+    /// Judges a command that is no call, and whose planning has failed. A wrong argument is its answer, as in Redis. Any other error
+    /// may be a refusal that Redis does not have, and the other commands must not run without it.
+    pub fn of_error(error: CommandError, verb: Verb, caller: Caller) -> Result<Queued, CommandError> {
+        use Verb::*;
+        let takes_arguments = matches!(
+            verb,
+            Scan | FlushDb
+                | FlushAll
+                | Ping
+                | Wait
+                | WaitAof
+                | Eval
+                | EvalRo
+                | EvalSha
+                | EvalShaRo
+                | FCall
+                | FCallRo
+        );
+        match takes_arguments && error.code == "ERR" && !caller.may_run_in_parts() {
+            true => Ok(Queued::failing(&error, caller)),
+            false => Err(error),
+        }
+    }
+
+    fn failing(error: &CommandError, caller: Caller) -> Queued {
+        let mut encoded = Vec::new();
+        Replies::new(&mut encoded, caller.protocol).error(error.code, &error.message);
+        Queued::Encoded(encoded)
     }
 
     /// `SELECT` behind a `MULTI`. Some clients repeat the present database there, after each script.

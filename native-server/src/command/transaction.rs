@@ -114,7 +114,8 @@ fn judge(
             {
                 return Ok(Queued::Command(OwnedArgs::of(args)));
             }
-            plan => plan?,
+            Err(error) => return Queued::of_error(error, spec.verb, caller_of(session, node, now_ms)),
+            Ok(plan) => plan,
         },
     };
     match (plan, spec.verb) {

@@ -121,10 +121,10 @@ fn a_single_database_refuses_what_exceeds_a_step_and_takes_wrong_arguments_as_re
     assert_refused(&mut client, "MULTI; INCR n; KV.EXPLAIN n; INCR n; EXEC", "EXECABORT", "KV.EXPLAIN");
     converse(&mut client, "DBSIZE => 1");
 
-    let wrong = "MULTI; SET a 1; SET b 2 NONSENSE; EXPIRE a soon; MSET a 1 b; INCR a; EXEC";
+    let wrong = "MULTI; SET a 1; SET b 2 NONSENSE; EXPIRE a soon; MSET a 1 b; SCAN x; EVAL x 5; PING a b; INCR a; EXEC";
     let answers = last_of(&mut client, wrong);
     let errors: Vec<bool> = answers.items().iter().map(|it| it.error().starts_with("ERR")).collect();
-    assert_eq!(errors, [false, true, true, true, false], "{answers:?}");
+    assert_eq!(errors, [false, true, true, true, true, true, true, false], "{answers:?}");
     converse(&mut client, "MGET a b => [2 nil]\n CONFIG SET allow-split 0 => OK");
     assert_eq!(last_of(&mut client, &multi).items().len(), 20);
 }

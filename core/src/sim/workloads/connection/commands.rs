@@ -133,8 +133,11 @@ fn queued(
     }
     session.queued_setting(parsed.verb(), args).unwrap_or_else(|| {
         let (mut unused, protocol) = (Vec::new(), session.protocol);
-        run(session, client, (args, parsed), node, &mut Replies::new(&mut unused, protocol))?;
-        Ok(Queued::Command(OwnedArgs::of(args)))
+        let verb = parsed.verb();
+        match run(session, client, (args, parsed), node, &mut Replies::new(&mut unused, protocol)) {
+            Ok(_) => Ok(Queued::Command(OwnedArgs::of(args))),
+            Err(error) => Queued::of_error(error, verb, node.caller(session, client)),
+        }
     })
 }
 
