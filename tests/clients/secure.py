@@ -22,7 +22,7 @@ assert client.mget([f"py:{i}" for i in range(5_000)]) == [str(i).encode() for i 
 cluster = RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", ports[0])], password=password, **secure)
 for i in range(100):
     assert cluster.set(f"pyc:{i}", str(i)) and cluster.get(f"pyc:{i}") == str(i).encode()
-assert {node.port for node in cluster.get_primaries()} == set(ports)
+assert {node.port for node in cluster.get_nodes()} == set(ports)
 
 for refused, why in (
     (redis.Redis(port=ports[0], password="wrong", **secure), "invalid username-password pair"),

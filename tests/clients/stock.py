@@ -22,7 +22,7 @@ def plain(protocol):
     assert client.delete("py:c", "py:none") == 1
     assert client.exists("py:a", "py:c") == 1
     assert client.strlen("py:a") == 1 and client.type("py:a") == b"string"
-    assert client.getex("py:a", px=60000) == b"1" and client.pttl("py:a") > 50000
+    assert client.getex("py:a") == b"1" and client.pexpire("py:a", 60000) and client.pttl("py:a") > 50000
     assert set(client.scan_iter("py:*", count=20)) == {b"py:a", b"py:b", b"py:d"}
     # A second node sees what the first has acknowledged.
     other = redis.Redis(port=ports[-1], protocol=protocol)
@@ -56,8 +56,10 @@ def cluster():
         assert client.set(f"pyc:{i}", str(i))
     for i in range(300):
         assert client.get(f"pyc:{i}") == str(i).encode()
-    routed = {client.get_node_from_key(f"pyc:{i}").port for i in range(300)}
-    assert routed == set(ports) == {node.port for node in client.get_primaries()}, routed
+    assert {node.port for node in client.get_nodes()} == set(ports)
+    # The client adds up all primaries, and each node answers for the whole cluster.
+    assert len(list(client.scan_iter("pyc:*"))) == len(client.keys("pyc:*", target_nodes=client.PRIMARIES)) == 300
+    assert client.dbsize(target_nodes=client.PRIMARIES) == redis.Redis(port=ports[0]).dbsize()
     # A script is loaded at all primaries, and then runs at any.
     assert [client.register_script(f"return {i}")() for i in range(50)] == list(range(50))
     assert not moved, f"MOVED was needed: {moved[:3]}"

@@ -205,6 +205,10 @@ fn becomes_a_cluster(mut folders: Folders) {
     add_groups(&mut folders);
 
     let mut second = folders.node("second");
+    // A closed cluster admits a node only with an administrator's password.
+    second
+        .variables
+        .extend(folders.held.about.login.clone().map(|(_, password)| ("KVORUM_PASSWORD", password)));
     second.spawn(&["--join", &folders.nodes[0].peer.to_string()]);
     folders.nodes.push(second);
     folders.held.wait_whole(&mut folders.nodes);

@@ -10,7 +10,7 @@ use kvorum_tests::resp::Reply;
 
 #[test]
 fn changes_and_refusals_are_logged_with_user_and_address() {
-    let cluster = Cluster::start(1, &["--partitions", "64"]);
+    let cluster = Cluster::start(1, &["--partitions", "64", "--allow-split", "all"]);
     let (node, password) = (&cluster[0], cluster.root().join("password"));
     std::fs::write(&password, "s3cret").unwrap();
     let mut root = node.client();

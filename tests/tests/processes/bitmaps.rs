@@ -41,7 +41,10 @@ fn a_bitmap_of_four_billion_bits_is_exported_backed_up_and_restored() {
     for command in [&["GET", "seen"][..], &["MGET", "other", "seen"]] {
         assert!(own.ask(command).unwrap().error().contains("use GETRANGE"), "{command:?}");
     }
-    converse(&mut own, "TYPE seen => string\nRENAME seen elsewhere => OK\nRENAME elsewhere seen => OK");
+    converse(
+        &mut own,
+        "TYPE seen => string\nCONFIG SET allow-split 1 => OK\nRENAME seen elsewhere => OK\nRENAME elsewhere seen => OK",
+    );
     assert!(own.ask(&["MEMORY", "USAGE", "seen"]).unwrap().integer() < Some(8 << 20));
     let shown = http::get(old[0].admin, "/keyspace/1/key?key=seen&bytes=0").unwrap().text();
     assert!(shown.contains(r#""length":536870912"#), "{}", &shown[..shown.len().min(300)]);

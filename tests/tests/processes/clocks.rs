@@ -98,7 +98,11 @@ fn what_is_deleted_while_most_clocks_hide_it_stays_deleted() {
                         node.client().ask(deletion).unwrap() == Reply::ok()
                     });
                 }
-                "GETEX" => on_all(deletion, &Reply::Null),
+                // An available database refuses it.
+                "GETEX" => {
+                    until_all(node, 1, 20, deletion, &Reply::Null);
+                    until_all(node, 0, 20, &["DEL"], &zero);
+                }
                 _ => on_all(deletion, &zero),
             }
             shift_most(0);

@@ -107,7 +107,7 @@ fn commands_on_keys_know_the_types() {
 
 #[test]
 fn large_answers_keep_their_place_in_a_pipeline_and_too_large_ones_change_nothing() {
-    let cluster = Cluster::start(3, &["--request-time", "20000", "--step-max", "17M"]);
+    let cluster = Cluster::start(3, &["--request-time", "20000", "--step-max", "17M", "--allow-split", "1"]);
     let mut client = client(&cluster[1], "1");
     fill(&mut client, "RPUSH", "{a}list", 2_000, 1_000);
     for _ in 0..5 {

@@ -176,7 +176,7 @@ fn groups_come_from_redis_and_go_through_exports_and_backups() {
     for way in
         [&["import", &file, "--exported", "--keyspace", "1"][..], &["restore", &backup, "--into-cluster"]]
     {
-        converse(&mut ours, "DEL small large emptied => 3");
+        converse(&mut ours, "DEL small => 1\nDEL large => 1\nDEL emptied => 1");
         done(&[way, &["--admin", &url]].concat());
         assert!(all(&mut ours) == expected, "{way:?}");
     }

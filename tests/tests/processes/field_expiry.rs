@@ -77,7 +77,7 @@ fn backups_and_exports_keep_the_ends_of_fields() {
     for command in
         [&["restore", &backup, "--into-cluster"][..], &["import", &export, "--exported", "--keyspace", "1"]]
     {
-        converse(source, "DEL small large => 2");
+        converse(source, "DEL small => 1\nDEL large => 1");
         done(&[command, &["--admin", &url]].concat());
         assert!(contents(source) == expected, "{command:?}");
     }

@@ -66,11 +66,9 @@ fn a_fourth_node_takes_its_fair_share_under_load_and_nothing_is_lost() {
     ));
     for node in &cluster.nodes {
         outcome.assert_kept(node.listen);
-        // Each node tells the same to stock clients: 1,024 partitions of 16 slots, 256 for each.
+        // Each node tells stock clients of all four.
         let (first, any) = slots(&mut node.client());
-        assert_eq!(first.values().sum::<i64>(), 16_384);
-        assert!(first.len() == 4 && first.values().all(|count| (count / 16 - 256).abs() <= 1), "{first:?}");
-        assert_eq!(any.values().sum::<i64>(), 3 * 16_384);
+        assert!(first.len() == 1 && any.len() == 4, "{first:?} {any:?}");
     }
     outcome.assert_only_retryable();
 }
@@ -137,19 +135,19 @@ fn a_joiner_that_is_killed_in_the_midst_of_it_goes_on_when_it_is_back() {
 #[test]
 fn clients_are_not_sent_to_a_node_that_is_down() {
     let mut cluster = Cluster::start(3, &["--partitions", "64"]);
-    let mut client = cluster[0].client();
-    assert_eq!(slots(&mut client).0.len(), 3);
-    let gone = i64::from(cluster[2].listen.port());
-    cluster[2].kill();
+    let mut client = cluster[2].client();
+    let (gone, (first, any)) = (i64::from(cluster[0].listen.port()), slots(&mut client));
+    assert!(first.keys().eq([&gone]) && any.len() == 3, "{first:?} {any:?}");
+    cluster[0].kill();
     let (_, took) = until(PATIENCE, "it is left out", || {
         let (first, any) = slots(&mut client);
         assert_eq!(first.values().sum::<i64>(), 16_384, "every slot has a node");
         if any.contains_key(&gone) { Err(format!("{any:?}")) } else { Ok(()) }
     });
     say(format!("a killed node is left out of CLUSTER SLOTS after {:.1} s", took.as_secs_f64()));
-    assert_eq!(Status::of(&cluster[0].url()).unwrap().state_of("n3"), "down");
+    assert_eq!(Status::of(&cluster[2].url()).unwrap().state_of("n1"), "down");
     assert_eq!(client.ask(&["SET", "k", "v"]).unwrap(), Reply::ok());
-    cluster.spawn(2);
+    cluster.spawn(0);
     until(PATIENCE, "it is named again", || {
         if slots(&mut client).0.contains_key(&gone) { Ok(()) } else { Err("left out".into()) }
     });

@@ -91,11 +91,24 @@ fn a_watch_counts_when_its_transaction_comes_in_the_same_write() {
 }
 
 #[test]
-fn what_is_larger_than_a_step_runs_key_by_key_and_large_answers_travel_in_parts() {
+fn with_allow_split_what_is_larger_than_a_step_runs_key_by_key_and_large_answers_travel_in_parts() {
     // One of the two is the only owner, and the other has to ask it.
     let cluster = Cluster::start(
         2,
-        &["--request-time", "30000", "--step-max", "17M", "--n", "1", "--r", "1", "--w", "1"],
+        &[
+            "--request-time",
+            "30000",
+            "--step-max",
+            "17M",
+            "--allow-split",
+            "1",
+            "--n",
+            "1",
+            "--r",
+            "1",
+            "--w",
+            "1",
+        ],
     );
     let value = vec![b'v'; 9 << 20];
     for node in &cluster.nodes {
@@ -340,7 +353,9 @@ fn a_read_of_a_large_value_sends_its_answer_and_not_the_value() {
                     loopback_bytes() - before
                 });
                 let moved = moved.min().unwrap();
-                assert!(moved < 2_000, "{line} has moved {moved} bytes");
+                // A read over several slots asks each key twice.
+                let round_count = if line == "EXISTS big other" { 2 } else { 1 };
+                assert!(moved < round_count * 2_000, "{line} has moved {moved} bytes");
             }
             converse(&mut client, &format!("MULTI => OK\n{}", "STRLEN big => QUEUED\n".repeat(COUNT)));
             assert_eq!(client.ask(&["EXEC"]).unwrap().items(), vec![Reply::Integer(1 << 20); COUNT]);

@@ -142,7 +142,7 @@ fn a_transaction_of_any_number_of_commands_is_one_step_or_nothing() {
                 .eq(&(1..=20_000).map(Reply::Integer).collect::<Vec<_>>())
         );
         converse(&mut client, "LINDEX {q}jobs -1 => 19999\nDEL {q}jobs => 1");
-        // What is too large is refused if it has a collection, and runs key by key if it has only strings.
+        // What is too large is refused. With `--allow-split` it runs key by key if it has only strings.
         let value = "v".repeat(10_000);
         let mut sets: Vec<_> =
             (0..1_900).map(|number| words(&format!("SET {{q}}{number} {value}"))).collect();
@@ -153,6 +153,8 @@ fn a_transaction_of_any_number_of_commands_is_one_step_or_nothing() {
     let mut client = client(&cluster[0], "1");
     let value = "v".repeat(16_000);
     let sets: Vec<_> = (0..1_200).map(|number| words(&format!("SET {{q}}{number} {value}"))).collect();
+    assert!(exec(&mut client, &sets).error().contains("--step-max"));
+    converse(&mut client, "EXISTS {q}0 => 0\nCONFIG SET allow-split 1 => OK");
     assert!(exec(&mut client, &sets).items() == vec![Reply::ok(); 1_200]);
     let spread: Vec<_> = (0..12_000).map(|number| words(&format!("INCR n{}", number % 6_000))).collect();
     assert!(

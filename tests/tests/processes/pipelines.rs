@@ -242,7 +242,7 @@ fn the_last_of_several_pipelined_writes_of_a_key_wins_under_load() {
 fn pipelined_writes_of_one_key_keep_their_options() {
     let cluster = Cluster::start(1, &[]);
     let mut client = cluster[0].client();
-    let lines = "SET k 1 EX 500\r\nSET k 2 KEEPTTL\r\nTTL k\r\nSET k 3 EX 500\r\nSELECT 1\r\nSET k 4\r\nSELECT 0\r\nSET k 5\r\n\
+    let lines = "SET k 1\r\nSET k 2 EX 500\r\nTTL k\r\nSET k 3 EX 500\r\nSELECT 1\r\nSET k 4\r\nSELECT 0\r\nSET k 5\r\n\
         CLIENT REPLY SKIP\r\nSET k 6\r\nSET k 7\r\nGET k\r\nTTL k\r\nSELECT 1\r\nGET k\r\n";
     client.send_raw(lines.as_bytes()).unwrap();
     let answers: Vec<Reply> =

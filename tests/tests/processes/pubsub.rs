@@ -57,7 +57,7 @@ fn messages_reach_channels_and_patterns_on_every_node() {
     let mut pattern = subscriber(&cluster[1], "PSUBSCRIBE n*");
     let mut sharded = subscriber(&cluster[2], "SSUBSCRIBE news");
     let mut publisher = client(&cluster[0], "1");
-    converse(&mut publisher, "PUBLISH news one => 1\nSPUBLISH news two => 0\nPUBLISH other three => 0");
+    converse(&mut publisher, "PUBLISH news one => 2\nSPUBLISH news two => 1\nPUBLISH other three => 0");
     assert_eq!(next(&mut pattern), "[pmessage n* news one]");
     assert_eq!(next(&mut sharded), "[smessage news two]");
     send(&mut plain, "PING\nGET a\nSUBSCRIBE more");
@@ -89,13 +89,13 @@ fn messages_reach_channels_and_patterns_on_every_node() {
     converse(&mut plain, "SELECT 1 => OK\nSUBSCRIBE news => [subscribe news 1]\nGET a => nil");
     send(&mut plain, "CLIENT REPLY OFF\nSUBSCRIBE more\nBLPOP jobs 0");
     assert_eq!(next(&mut plain), "[subscribe more 2]");
-    converse(&mut publisher, "PUBLISH news four => 1");
+    converse(&mut publisher, "PUBLISH news four => 2");
     assert_eq!(next(&mut plain), "[message news four]");
 }
 
 #[test]
 fn a_transaction_or_script_publishes_once_and_only_when_it_is_done() {
-    let cluster = Cluster::start(4, &[]);
+    let cluster = Cluster::start(4, &["--allow-split", "1"]);
     let mut listener = subscriber(&cluster[0], "SUBSCRIBE news");
     for node in &cluster.nodes {
         let (mut publisher, mut other) = (client(node, "1"), client(&cluster[0], "1"));

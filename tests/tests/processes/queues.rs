@@ -86,9 +86,10 @@ fn through_sentinel(mut interpreter: Command, script: &str) {
     assert!(driver.wait().unwrap().success(), "{script} says why above");
 }
 
-/// With a hash tag, if the program takes one.
+/// With a hash tag, if the program takes one. Sidekiq takes none, and sends transactions over several slots.
 fn in_database_1(program: &str) {
-    drive(Cluster::start(3, &[]), &[program, "--db", "1", "--tagged"]);
+    let flags: &[&str] = if program == "sidekiq" { &["--allow-split", "1"] } else { &[] };
+    drive(Cluster::start(3, flags), &[program, "--db", "1", "--tagged"]);
 }
 
 #[test]

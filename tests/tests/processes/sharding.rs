@@ -58,6 +58,8 @@ fn fill(node: &Node) {
     }
     let replies = pipeline(&mut node.client(), &lines);
     replies.iter().for_each(|reply| assert_eq!(reply.error(), ""));
+    // The order of that pipeline does not matter.
+    play(&mut node.client(), "CONFIG RESETSTAT");
 }
 
 /// Checks that database 0 has all that [`fill`] writes, and nothing else.

@@ -7,8 +7,17 @@ use kvorum_tests::resp::Reply;
 use kvorum_tests::say;
 
 #[test]
-fn programs_that_need_a_strong_database_work_unchanged() {
-    let cluster = Cluster::start(3, &[]);
+fn programs_that_need_a_strong_database_work_unchanged_in_a_single_one() {
+    run_programs(&["--mode", "redis"]);
+}
+
+#[test]
+fn they_work_in_a_sharded_database_with_allow_split() {
+    run_programs(&["--allow-split", "1"]);
+}
+
+fn run_programs(flags: &[&str]) {
+    let cluster = Cluster::start(3, flags);
     let ports: Vec<String> = cluster.nodes.iter().map(|node| node.listen.port().to_string()).collect();
     let ports: Vec<&str> = ports.iter().map(String::as_str).collect();
     let python = root().join(".tools/venv/bin/python");

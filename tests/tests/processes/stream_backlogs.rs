@@ -122,6 +122,7 @@ fn a_read_ends_where_its_step_is_full_except_in_a_transaction_or_a_script() {
     fill(client, "s", &group, 9_000, 1);
     let read = format!("XREADGROUP GROUP {group} {ann} STREAMS s >");
     play(client, &format!("MULTI\n{read}\nEXEC -> ERR\nEVAL redis.call(unpack(ARGV)) 1 s {read} -> ERR"));
+    play(client, "CONFIG SET allow-split 1");
     let across_slots = pipeline(client, &["MULTI", &read, "INCR other", "EXEC"]).remove(3);
     assert!(across_slots.items()[0].error().contains("--step-max"));
     assert_eq!(pending_count(client, "s", &group), 0);

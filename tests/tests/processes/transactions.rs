@@ -86,7 +86,7 @@ fn a_transaction_with_a_script_depends_on_watch_and_on_versions() {
 #[test]
 fn commands_on_several_keys_keep_their_order_for_each_key_and_share_syncs() {
     const SYNCS: &str = "kvorum_wal_fsync_duration_seconds_count";
-    let cluster = Cluster::start(1, &[]);
+    let cluster = Cluster::start(1, &["--allow-split", "1"]);
     let shares_syncs = |work: &mut dyn FnMut()| {
         let before = cluster[0].metric(SYNCS);
         work();
@@ -226,7 +226,7 @@ fn info_names_a_cluster_only_in_database_0() {
 
 #[test]
 fn after_a_pause_strong_changes_are_carried_out_only_for_clients_that_still_wait() {
-    let cluster = Cluster::start(1, &["--request-time", "30000"]);
+    let cluster = Cluster::start(1, &["--request-time", "30000", "--allow-split", "1"]);
     let [mut waiting, mut gone] = [(); 2].map(|()| strict_client(&cluster[0], "1"));
     let script = format!("EVAL {INCR} 1 k");
     // So that the node is not stopped in a turn that serves those two.
@@ -288,7 +288,7 @@ fn a_key_that_is_renewed_in_time_is_never_read_as_absent() {
 
 #[test]
 fn rename_moves_a_value_with_its_expiry_and_loses_no_write_to_the_source() {
-    let cluster = Cluster::start(3, &["--request-time", "30000"]);
+    let cluster = Cluster::start(3, &["--request-time", "30000", "--allow-split", "1"]);
     let mut mover = strict_client(&cluster[0], "1");
     let lines =
         ["SET a 1 PXAT 99999999999999", "SET b 2", "RENAME a b", "MGET a b", "PEXPIRETIME b", "RENAME b b"];

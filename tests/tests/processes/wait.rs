@@ -16,7 +16,10 @@ fn copies_after(client: &mut Client, commands: &str) -> [i64; 3] {
 
 #[test]
 fn wait_counts_what_the_quorum_of_the_last_write_guaranteed() {
-    let mut cluster = Cluster::start(3, &["--partitions", "64", "--w", "3", "--durability", "interval"]);
+    let mut cluster = Cluster::start(
+        3,
+        &["--partitions", "64", "--w", "3", "--durability", "interval", "--allow-split", "0"],
+    );
     let client = &mut cluster[0].client();
     for (commands, copies) in [
         ("PING", [2, 0, 0]),
