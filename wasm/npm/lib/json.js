@@ -84,6 +84,7 @@ function lossOf(value) {
   if (typeof value !== "object" || value === null) return undefined;
   if (Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype) return undefined;
   const type = tagOf(value);
+  if (type === "Number") return lossOf(Number(value));
   if (type === "Date") return "an invalid Date, which JSON turns into null: store a valid one, or null";
   if (!ADVICE.has(type) && (WHOLE.test(type) || Object.keys(value).length > 0)) return undefined;
   const advice = ADVICE.get(type) ?? "store its content in an array or a plain object";
