@@ -1,7 +1,7 @@
 //! Writes the keys of another store to a keyspace, and counts those that do not arrive. `kvorum import redis://` and `kvorum restore
 //! --into-cluster` use it.
 
-use super::client::{Client, patiently};
+use super::client::{Answer, Client, patiently};
 use super::lanes::{Lanes, Outcome, Writing};
 use super::options::KeysOptions;
 use crate::api::entry::{BulkReply, Entry, read_entries};
@@ -72,7 +72,7 @@ pub fn entries_in(body: Vec<u8>) -> Result<Vec<Entry>, String> {
 }
 
 /// The body of a request about the first keys, and how many those are.
-pub fn request_for(keys: &[Bytes]) -> (Vec<u8>, usize) {
+fn request_for(keys: &[Bytes]) -> (Vec<u8>, usize) {
     let (mut body, mut count) = (Vec::new(), 0);
     while count < keys.len().min(REQUEST_KEY_COUNT) && body.len() < REQUEST_BYTES {
         Entry::new(keys[count].clone(), Kind::String, Bytes::new(), 0).write(&mut body);
@@ -86,6 +86,17 @@ pub fn look_up(client: &Client, keys: &[Bytes]) -> Result<(usize, Vec<Entry>), S
     let (body, count) = request_for(keys);
     let answer = patiently(|| client.post("/lookup", &body))?;
     Ok((answer.cursor.map_or(count, |done| count.min(done as usize)), entries_in(answer.done()?)?))
+}
+
+/// Those of these keys that do not exist.
+pub fn missing_among(client: &Client, mut keys: &[Bytes]) -> Result<Vec<Bytes>, String> {
+    let mut missing = Vec::new();
+    while let (body, count @ 1..) = request_for(keys) {
+        let places: Vec<usize> = patiently(|| client.post("/missing", &body)).and_then(Answer::read)?;
+        missing.extend(places.into_iter().filter_map(|place| keys.get(place).cloned()));
+        keys = &keys[count..];
+    }
+    Ok(missing)
 }
 
 /// Whether a keyspace has any.

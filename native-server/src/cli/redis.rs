@@ -3,7 +3,8 @@
 //!
 //! A `connection` talks to one `server` of the `source`, whose `masters` a cluster or a Sentinel names. `copy` reads keys, `elements`
 //! the pages of a collection, `long_list` those that shift, and `functions` the libraries. `verify` compares. `once` is the plain import. For
-//! `follow`, `tracking` gathers the keys that change in a `backlog`. `resume` says how to go on after an interruption.
+//! `follow`, `tracking` gathers the keys that change in a `backlog`, and `own_keys` knows which ones it may replace. `resume` says how
+//! to go on after an interruption.
 //!
 //! For the `files` of a Redis it prints a `recipe`, and `unloaded` notices a source that has not loaded its files.
 
@@ -37,6 +38,7 @@ mod backlog;
 mod follow;
 mod lag;
 mod large_keys;
+mod own_keys;
 
 pub(super) use connection::write_command;
 pub(super) use elements::{id_in, id_text};

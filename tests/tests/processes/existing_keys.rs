@@ -232,3 +232,28 @@ fn an_interrupted_follow_goes_on_without_deleting_a_key() {
     converse(own, "GET count => 2\nDEL own => 1");
     Follower::start(&redis.url(), node, &["--resume"]).finish(0, "both sides are equal");
 }
+
+#[test]
+fn a_follow_replaces_and_deletes_only_the_keys_that_it_has_written() {
+    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &FLAGS));
+    let (source, own) = (&mut redis.client(), &mut client(&cluster[0], "1"));
+    play(source, "MSET deleted 1 reused 1");
+    let mut follower = Follower::start(&redis.url(), &cluster[0], &[]);
+    play(own, "SET order own\nSET both own\nSET brief own");
+    play(source, "SET both 1\nSET brief 1\nDEL brief reused");
+    follower.wait_for("another program has written it", 1);
+    until_true(PATIENCE, "the deletion has arrived", || ask(own, "EXISTS reused") == Reply::Integer(0));
+    // The round of that deletion has ended when a later change arrives.
+    play(source, "SET later 1");
+    until_true(PATIENCE, "a later key has arrived", || ask(own, "EXISTS later") == Reply::Integer(1));
+    play(own, "SET reused own");
+    follower.unseen(|| {
+        redis.cut_tracking();
+        play(source, "DEL deleted");
+    });
+    follower.wait_for_scans(2);
+    converse(own, "GET both => own\nGET brief => own\nGET reused => own\nGET deleted => nil");
+    play(own, "DEL both\nDEL brief\nDEL reused");
+    follower.finish(3, "1 key: only in the cluster: \"order\"");
+    converse(own, "GET order => own\nGET both => 1");
+}

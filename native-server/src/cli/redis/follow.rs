@@ -9,6 +9,7 @@ use super::connection::Reply;
 use super::copy::{Copy, Seen};
 use super::lag::Lag;
 use super::large_keys::{LargeKeys, REST};
+use super::own_keys::OwnKeys;
 use super::progress::Progress;
 use super::questions::ONLY_IN_CLUSTER;
 use super::server::Scan;
@@ -42,6 +43,8 @@ const QUIET_MIN: Duration = Duration::from_secs(1);
 const BREAK_COUNT_MAX: u32 = 5;
 const OTHERS_ADVICE: &str = "A key that only the cluster has was deleted at the source, or written here. If none of them is \
     needed, delete them, or give --overwrite, which does that";
+const NOT_OWN: &str =
+    "another program has written it in the cluster. Delete it there, or give --resume, which replaces it";
 
 /// What all sessions share.
 struct Follower<'a> {
@@ -87,7 +90,7 @@ pub fn run(address: &Address, options: &RedisOptions, at: &KeysOptions) -> Resul
     if has_keys
         && options.overwrite
         && !source.has_keys(follower.pattern)?
-        && follower.own_keys().any(|page| page != Ok(Vec::new()))
+        && follower.cluster_keys().any(|page| page != Ok(Vec::new()))
     {
         return Err(format!(
             "database {} of the source has no keys to copy, so --overwrite would only delete. If that is meant, delete the keys of \
@@ -139,7 +142,7 @@ impl Follower<'_> {
         }
     }
     /// The keys of the cluster that match, page by page.
-    fn own_keys(&self) -> impl Iterator<Item = Result<Vec<Bytes>, String>> {
+    fn cluster_keys(&self) -> impl Iterator<Item = Result<Vec<Bytes>, String>> {
         scan(&self.client, "count=4096&names=true").map(|page| {
             Ok(page?
                 .into_iter()
@@ -155,6 +158,7 @@ impl Follower<'_> {
         mut has_keys: bool,
     ) -> Result<(u8, String), String> {
         let mut break_count = 0;
+        let mut own = (!self.options.overwrite && !self.options.resume).then(OwnKeys::default);
         loop {
             let is_lost = AtomicBool::new(false);
             let ended = std::thread::scope(|scope| {
@@ -164,6 +168,7 @@ impl Follower<'_> {
                     source: &mut source,
                     tracking: &mut tracking,
                     loader: Loader::open(scope, self.at, &is_lost),
+                    own: own.as_mut(),
                     failed: KeyMap::default(),
                     streams: KeyMap::default(),
                     large: LargeKeys::default(),
@@ -187,6 +192,7 @@ impl Follower<'_> {
                 }
                 Err(Interruption::Broken(why) | Interruption::Fatal(why)) => return Err(why),
             }
+            own.iter_mut().for_each(OwnKeys::on_break);
             (source, tracking) = self.reconnect(&tracking.marks)?;
             (has_keys, break_count) = (true, break_count + 1);
         }
@@ -200,6 +206,8 @@ struct Session<'a> {
     tracking: &'a mut Tracking,
     loader: Loader,
     lag: Arc<Lag>,
+    /// `None` if a flag lets the source's keys replace any of the cluster.
+    own: Option<&'a mut OwnKeys>,
     /// Keys that could not be copied. They are tried again, for the cause may pass without a report.
     failed: KeyMap,
     /// All streams, with their fingerprints. The source does not report changes of their groups and last ids.
@@ -211,10 +219,16 @@ struct Session<'a> {
 
 impl Session<'_> {
     /// Makes these keys as the source has them now.
-    fn copy(&mut self, keys: Vec<Bytes>) -> Result<(), Interruption> {
+    fn copy(&mut self, mut keys: Vec<Bytes>) -> Result<(), Interruption> {
         for key in &keys {
             self.failed.remove(key);
             self.streams.remove(key);
+        }
+        if let Some(own) = &mut self.own {
+            let others = own.claim(&self.follower.client, &mut keys)?;
+            for key in self.source.filter(others, "EXISTS", |_, reply| *reply != Reply::Integer(0))? {
+                self.loader.findings.note(&key, NOT_OWN);
+            }
         }
         let (progress, mut all_gone) = (&mut Progress::silent(), Vec::new());
         let mut copy =
@@ -228,7 +242,10 @@ impl Session<'_> {
         if !all_gone.is_empty() {
             // A flush could be the reason.
             self.tracking.confirm(self.source)?;
-            all_gone.into_iter().try_for_each(|key| self.loader.push(Entry::deletion(key)))?;
+            for key in all_gone {
+                self.own.iter_mut().for_each(|own| own.on_deletion(&key));
+                self.loader.push(Entry::deletion(key))?;
+            }
         }
         self.note_failures();
         self.lag.note_progress();
@@ -244,6 +261,7 @@ impl Session<'_> {
             self.copy(keys.split_off(keys.len().saturating_sub(PAGE_COUNT)))?;
         }
         self.loader.flush()?;
+        self.own.iter_mut().for_each(|own| own.on_flush());
         self.note_failures();
         self.lag.set_taken(self.failed.count() + self.large.deferred().count());
         self.lag.note_progress();
@@ -285,17 +303,17 @@ impl Session<'_> {
         self.lag.set_unscanned(Some(0));
         self.copy_and_flush(Vec::new())
     }
-    /// Deletes the keys of the cluster that the source lacks. With `--resume` it only names them, for they may be somebody else's.
+    /// Deletes the keys of the cluster that the source lacks. Without `--overwrite` it only names those that may be somebody else's.
     fn settle_others(&mut self) -> Result<(), Interruption> {
         let (mut count, mut kept) = (0, Findings::default());
-        for page in self.follower.own_keys() {
-            let others = self.source.filter(page?, "EXISTS", |_, reply| *reply != Reply::Integer(1))?;
-            if self.follower.options.resume {
-                others.iter().for_each(|key| kept.note(key, ONLY_IN_CLUSTER));
-            } else {
-                count += others.len() as u64;
-                self.copy(others)?;
-            }
+        for page in self.follower.cluster_keys() {
+            let lacked = self.source.filter(page?, "EXISTS", |_, reply| *reply != Reply::Integer(1))?;
+            let (deleted, others): (Vec<Bytes>, Vec<Bytes>) = lacked.into_iter().partition(|key| {
+                self.follower.options.overwrite || self.own.as_ref().is_some_and(|own| own.contains(key))
+            });
+            others.iter().for_each(|key| kept.note(key, ONLY_IN_CLUSTER));
+            count += deleted.len() as u64;
+            self.copy(deleted)?;
             self.round_if_due()?;
         }
         if count > 0 {

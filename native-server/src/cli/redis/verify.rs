@@ -12,8 +12,8 @@ use super::source::Source;
 use super::warn;
 use crate::api::collection::Page;
 use crate::api::entry::Entry;
-use crate::cli::client::{Answer, Client, patiently};
-use crate::cli::loading::{Findings, Target, look_up, request_for, scan};
+use crate::cli::client::{Client, patiently};
+use crate::cli::loading::{Findings, Target, look_up, missing_among, scan};
 use crate::server::KEY_BYTES_MAX;
 use bytes::Bytes;
 use kvorum_core::base::{checksum, glob_matches};
@@ -184,13 +184,7 @@ impl<'a> Comparison<'a> {
     }
     fn find_missing(&mut self, server: &mut Server, keys: Vec<Bytes>) -> Result<(), String> {
         let (keys, mut missing) = split_by_length(keys);
-        let mut rest = &keys[..];
-        while let (body, count @ 1..) = request_for(rest) {
-            let places: Vec<usize> =
-                patiently(|| self.client.post("/missing", &body)).and_then(Answer::read)?;
-            missing.extend(places.into_iter().filter_map(|place| rest.get(place).cloned()));
-            rest = &rest[count..];
-        }
+        missing.extend(missing_among(self.client, &keys)?);
         self.progress.add(0);
         self.note_missing(server, &missing)
     }
