@@ -12,11 +12,15 @@ use super::export::TEXT_SUFFIX;
 use super::lanes::{Failure, Lanes, Outcome, Writing};
 use super::loading::Target;
 use super::options::TargetOptions;
+use super::parts::Spool;
 use super::redis::{self, RedisOptions};
+use crate::api::entry::Entry;
+use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
 use existing::{Existing, Verdict};
 use indicatif::{ProgressBar, ProgressStyle};
+use kvorum_core::value::Kind;
 use maker::{Maker, Repeat};
 use rows::Rows;
 use std::path::PathBuf;
@@ -236,8 +240,8 @@ fn import_rows(options: &ImportOptions, template: Option<Template>) -> Result<u8
             |writing| Lanes::open(scope, client, &is_lost, options.on_error == OnError::Stop, writing);
         let (lanes, completing) = (lanes(writing), lanes(Writing::Replaces));
         let (began, tally) = (Instant::now(), Tally::default());
-        let mut run = Run { options, bar, began, tally, lanes, completing, existing };
-        let has_read_all = run.feed(maker, &mut rows, skipped, now_ms);
+        let mut run = Run { options, bar, began, tally, lanes, completing, existing, now_ms, held: None };
+        let has_read_all = run.feed(maker, &mut rows, skipped);
         run.finish(has_read_all)
     }))
 }
@@ -278,33 +282,85 @@ struct Run<'a> {
     /// For the parts that a collection lacks after an interrupted import.
     completing: Lanes,
     existing: Existing,
+    /// The cluster's time at the start.
+    now_ms: u64,
+    held: Option<Held>,
+}
+
+/// The rows of a collection so far. They wait for the last one, whose expiry time the export has read last, and which counts for all.
+struct Held {
+    key: Bytes,
+    first_line: u64,
+    expires_at_ms: u64,
+    spool: Spool,
 }
 
 impl Run<'_> {
     /// Reads rows and puts them on their way. Returns `false` if a failure has stopped it before the end of the file.
-    fn feed(&mut self, mut maker: Maker, rows: &mut Rows, skipped: u64, now_ms: u64) -> bool {
+    fn feed(&mut self, mut maker: Maker, rows: &mut Rows, skipped: u64) -> bool {
         let mut count = 0;
         while let Some((line, row)) = rows.pull() {
-            match maker.entry(line, row) {
+            let continues = row.as_ref().is_ok_and(|row| self.held.is_some() && row.offset() > 0);
+            let made = maker.entry(line, row);
+            let is_held = |entry: &Entry| self.held.as_ref().is_some_and(|held| held.key == entry.key);
+            if !(continues && matches!(&made, Ok(Some(entry)) if is_held(entry))) {
+                self.release();
+            }
+            match made {
                 // The keys of skipped rows count: the third of a name is #3 whoever wrote the first two.
                 _ if line <= skipped => continue,
-                // Written, it would take the place of what is there.
-                Ok(Some(entry)) if (1..=now_ms).contains(&entry.expires_at_ms) => self.tally.ended += 1,
-                Ok(Some(entry)) => self.lanes.push(line, entry),
+                Ok(Some(entry)) if entry.kind != Kind::String => {
+                    if let Err(why) = self.hold(line, &entry) {
+                        let line = self.held.take().map_or(line, |held| held.first_line);
+                        let why = format!("{why}. The import ends here");
+                        self.fail(&Failure { line, rows: 1, why, refused_key: None });
+                        return false;
+                    }
+                }
+                Ok(Some(entry)) => self.send(line, entry),
                 Ok(None) => self.tally.written += 1,
                 Err(why) => self.fail(&Failure { line, rows: 1, why, refused_key: None }),
             }
-            let outcomes: Vec<Outcome> = self.lanes.settled().chain(self.completing.settled()).collect();
-            outcomes.into_iter().for_each(|outcome| self.settle(outcome));
             count += 1;
             if count % SHOWN_EACH == 0 {
                 self.bar.set_position(rows.offset());
             }
             if self.tally.failed > 0 && self.options.on_error == OnError::Stop {
+                if let Some(held) = self.held.take() {
+                    self.resume_at(held.first_line);
+                }
                 return false;
             }
         }
+        self.release();
         true
+    }
+    fn hold(&mut self, line: u64, entry: &Entry) -> Result<(), String> {
+        let new = || Held { key: entry.key.clone(), first_line: line, expires_at_ms: 0, spool: Spool::new() };
+        let held = self.held.get_or_insert_with(new);
+        held.expires_at_ms = entry.expires_at_ms;
+        held.spool.push(line, entry)
+    }
+    /// Sends the rows that are held.
+    fn release(&mut self) {
+        let Some(Held { first_line, expires_at_ms, spool, .. }) = self.held.take() else { return };
+        let drained = spool.drain(|line, entry| {
+            self.send(line, Entry { expires_at_ms, ..entry });
+            Ok(())
+        });
+        if let Err(why) = drained {
+            self.fail(&Failure { line: first_line, rows: 1, why, refused_key: None });
+        }
+    }
+    fn send(&mut self, line: u64, entry: Entry) {
+        // Written, it would take the place of what is there.
+        if (1..=self.now_ms).contains(&entry.expires_at_ms) {
+            self.tally.ended += 1;
+        } else {
+            self.lanes.push(line, entry);
+        }
+        let outcomes: Vec<Outcome> = self.lanes.settled().chain(self.completing.settled()).collect();
+        outcomes.into_iter().for_each(|outcome| self.settle(outcome));
     }
     /// Waits for all that is on its way, and returns the exit status.
     fn finish(mut self, has_read_all: bool) -> u8 {

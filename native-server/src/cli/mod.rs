@@ -21,6 +21,7 @@ mod lanes;
 
 mod libraries;
 mod loading;
+mod parts;
 mod shard;
 
 mod can_stop;

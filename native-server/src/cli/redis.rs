@@ -2,7 +2,7 @@
 //! commands that read.
 //!
 //! A `connection` talks to one `server` of the `source`, whose `masters` a cluster or a Sentinel names. `copy` reads keys, `elements`
-//! the pages of a collection, `long_list` those that shift, and `functions` the libraries. `verify` compares. `once` is the plain import. For
+//! the pages of a collection, `unchanged` those that must be of one moment, and `functions` the libraries. `verify` compares. `once` is the plain import. For
 //! `follow`, `tracking` gathers the keys that change in a `backlog`, and `own_keys` knows which ones it may replace. `resume` says how
 //! to go on after an interruption.
 //!
@@ -28,10 +28,10 @@ mod elements;
 mod field_expiry;
 mod functions;
 mod groups;
-mod long_list;
 mod once;
 mod progress;
 mod questions;
+mod unchanged;
 mod verify;
 
 mod backlog;

@@ -6,7 +6,8 @@ use kvorum_tests::import::{FLAGS, import, tap};
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
 use kvorum_tests::redis::{Redis, script};
 use kvorum_tests::resp::{Client, Reply};
-use serde_json::Value;
+use kvorum_tests::wait::until_true;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
@@ -175,4 +176,50 @@ fn a_table_with_a_formula_or_a_collection_is_refused_and_leaves_no_file() {
     }
     assert_eq!(ask(own, "SET bad =1+1"), Reply::ok());
     assert!(export(node, node.admin, &["csv", "--raw-cells"], 0, &[]).unwrap().contains("\nbad,=1+1,\n"));
+}
+
+#[test]
+fn a_large_value_arrives_whole_with_its_latest_expiry_time_on_a_quiet_machine() {
+    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &REDIS_MODE));
+    let (node, source, own) = (&cluster[0], &mut redis.client(), &mut cluster[0].client());
+    for ((add, page, _), change) in
+        CHANGES.into_iter().zip(["PERSIST k", "EXPIRE k 3600"].into_iter().cycle())
+    {
+        fill(source, add);
+        // The import reads a time that is near, and that has passed before the first part is written.
+        let address = redis.address;
+        let relay = changing(address, "STRLEN", address, |_| "PEXPIRE k 2000".into());
+        let relay = tap(relay, page, move |count| {
+            if count == 1 {
+                let source = &mut Client::connect(address, PATIENCE).unwrap();
+                play(source, &format!("{change}\nSET timer 1 PX 2000"));
+                until_true(PATIENCE, "that time has passed", || {
+                    ask(source, "EXISTS timer") == Reply::Integer(0)
+                });
+            }
+        });
+        import(&format!("redis://{relay}"), node, &["--overwrite", "--match", "k"], 0, &["1 key copied"]);
+        import(&redis.url(), node, &["--verify"], 0, &["equal: 1 key"]);
+        play(own, "DEL k");
+    }
+}
+
+#[test]
+fn the_last_line_of_an_exported_collection_has_its_expiry_time() {
+    const LATER: i64 = 9_000_000_000_000;
+    let cluster = Cluster::start(1, &REDIS_MODE);
+    let (node, own, path) = (&cluster[0], &mut cluster[0].client(), cluster.root().join("k.jsonl"));
+    for (ends, count, end) in [([0, 0, 5], 0, -2), ([5, 5, LATER], 3, LATER), ([5, LATER, 0], 3, -1)] {
+        let line = |(offset, end)| {
+            let member = "x".repeat(500_000 + offset);
+            json!({"key": "k", "type": "set", "offset": offset, "elements": [member], "expires_at_ms": end})
+                .to_string()
+        };
+        std::fs::write(&path, ends.into_iter().enumerate().map(line).collect::<Vec<_>>().join("\n")).unwrap();
+        for _ in 0..2 {
+            import(path.to_str().unwrap(), node, &["--exported"], 0, &[]);
+            converse(own, &format!("SCARD k => {count}\nPEXPIRETIME k => {end}"));
+        }
+        play(own, "DEL k");
+    }
 }

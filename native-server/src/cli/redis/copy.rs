@@ -6,13 +6,14 @@ use super::elements::{PAGE_BYTES, Pages};
 use super::error_reply::Cause;
 use super::groups;
 use super::large_keys::LARGE_BYTES;
-use super::long_list::Spool;
 use super::progress::Progress;
 use super::server::{Server, is_expiring, kind_named};
+use super::unchanged;
 use crate::api::collection::runs_of;
 use crate::api::entry::Entry;
 use crate::cli::exit::complain;
 use crate::cli::loading::{Loader, Target, quoted};
+use crate::cli::parts::{LastPart, Spool};
 use crate::server::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use bytes::Bytes;
 use kvorum_core::value::{Kind, is_oversized};
@@ -235,6 +236,49 @@ impl Copy<'_> {
         let replies = server.connection.replies()?;
         Ok(server.field_expiry.ends_in(&replies[0], elements.len(), self.target.now_ms()))
     }
+    /// Writes the part before this one.
+    fn push_part(&mut self, last: &mut LastPart, entry: Entry) -> Result<(), String> {
+        last.replace(entry, self.target.now_ms()).map_or(Ok(()), |before| self.loader.push(before))
+    }
+    /// Writes the last part of a value. If it `is_long`, its expiry time is read again. Returns `false` if that shows that the
+    /// source has deleted the key.
+    fn push_last(&mut self, server: &mut Server, last: LastPart, is_long: bool) -> Result<bool, String> {
+        let (Some(mut entry), mut exists) = (last.entry, true) else { return Ok(true) };
+        if is_long || last.has_others {
+            let reply = server.connection.ask([server.expiry_command(), &entry.key])?;
+            let now_ms = self.target.now_ms();
+            match server.expiry_in(&reply, now_ms) {
+                Ok(Some(expires_at_ms)) => entry.expires_at_ms = expires_at_ms,
+                Ok(None) => exists = is_expiring(entry.expires_at_ms, now_ms),
+                Err(why) => self.loader.findings.note(&entry.key, &why),
+            }
+        }
+        self.loader.push(entry).map(|()| exists)
+    }
+    /// Writes a value that was read whole.
+    fn push_spool(&mut self, server: &mut Server, spool: Spool) -> Result<(), String> {
+        let mut last = LastPart::default();
+        spool.drain(|_, entry| self.push_part(&mut last, entry))?;
+        self.push_last(server, last, true).map(drop)
+    }
+    /// Copies a list that takes several pages, as of one moment.
+    fn long_list(&mut self, server: &mut Server, pages: &Pages) -> Result<Result<(), String>, String> {
+        let spool = unchanged::read(&mut server.connection, &pages.key, "list", |connection, spool| {
+            let mut pages = pages.restarted();
+            while pages.request(connection) {
+                let replies = connection.replies()?;
+                match pages.elements_in(&replies[0]).and_then(|elements| pages.entries_of(&elements)) {
+                    Ok(entries) => entries.iter().try_for_each(|entry| spool.push(0, entry))?,
+                    Err(why) => return Ok(Err(why)),
+                }
+            }
+            Ok(Ok(()))
+        })?;
+        match spool {
+            Ok(spool) => self.push_spool(server, spool).map(Ok),
+            Err(why) => Ok(Err(why)),
+        }
+    }
     /// Copies a collection whose first page has come. The inner error says what of it was not copied.
     fn collection(
         &mut self,
@@ -243,20 +287,33 @@ impl Copy<'_> {
         first: Reply,
         seen: &mut Seen,
     ) -> Result<Result<(), String>, String> {
+        let mut last = LastPart::default();
+        let copied = self.parts(server, pages, first, seen, &mut last)?;
+        // A scan of a key that has gone ends like any other.
+        if !self.push_last(server, last, pages.page_count > 1)? && !self.is_tracked && pages.page_count > 1 {
+            return Ok(Err("it was deleted while it was read, and the cluster has a part of it".into()));
+        }
+        Ok(copied)
+    }
+    /// The same up to its last part.
+    fn parts(
+        &mut self,
+        server: &mut Server,
+        pages: &mut Pages,
+        first: Reply,
+        seen: &mut Seen,
+        last: &mut LastPart,
+    ) -> Result<Result<(), String>, String> {
         let (mut next, mut lacks, mut has_ends) = (Some(first), Ok(()), false);
-        let (mut bytes, mut page_count) = (0, 0);
+        let mut bytes = 0;
         while let Some(reply) = next.take() {
             let mut elements = match pages.elements_in(&reply) {
                 Ok(elements) => elements,
                 Err(why) => return Ok(Err(why)),
             };
             if pages.kind == Kind::List && pages.has_more() && !self.is_tracked {
-                return match Spool::read(&mut server.connection, pages)? {
-                    Ok(spool) => spool.drain(|entry| self.loader.push(entry)).map(Ok),
-                    Err(why) => Ok(Err(why)),
-                };
+                return self.long_list(server, pages);
             }
-            page_count += 1;
             bytes += elements.iter().flatten().map(|word| WORD_BYTES + word.len()).sum::<usize>();
             let ends = self.field_ends(server, pages, &elements)?.unwrap_or_else(|why| {
                 lacks = Err(format!("the hash was copied, but {why}"));
@@ -267,7 +324,7 @@ impl Copy<'_> {
             let ends: Vec<String> = ends.iter().filter(|_| has_ends).map(u64::to_string).collect();
             elements.iter_mut().zip(&ends).for_each(|(words, end)| words.push(end.as_bytes()));
             match pages.entries_of(&elements) {
-                Ok(entries) => entries.into_iter().try_for_each(|entry| self.loader.push(entry))?,
+                Ok(entries) => entries.into_iter().try_for_each(|entry| self.push_part(last, entry))?,
                 Err(why) => return Ok(Err(why)),
             }
             if pages.request(&mut server.connection) {
@@ -277,14 +334,6 @@ impl Copy<'_> {
         }
         seen.large.extend((bytes >= LARGE_BYTES).then(|| pages.key.clone()));
         if pages.kind != Kind::Stream {
-            // A scan of a key that has gone ends like any other.
-            if page_count > 1
-                && !self.is_tracked
-                && server.connection.ask([b"TYPE", &pages.key[..]])?.text() == b"none"
-                && !is_expiring(pages.expires_at_ms, self.target.now_ms())
-            {
-                return Ok(Err("it was deleted while it was read, and the cluster has a part of it".into()));
-            }
             return Ok(lacks);
         }
         let info = server.connection.ask([b"XINFO", &b"STREAM"[..], &pages.key])?;
@@ -297,7 +346,7 @@ impl Copy<'_> {
             Some(Reply::Integer(1..)) => {
                 groups::copy(&mut server.connection, self.target, &pages.key.clone(), &mut |rows| {
                     self.progress.add(0);
-                    pages.entry_of_groups(rows).map_or(Ok(()), |entry| self.loader.push(entry))
+                    pages.entry_of_groups(rows).map_or(Ok(()), |entry| self.push_part(last, entry))
                 })?
             }
             _ => Ok(false),
@@ -311,7 +360,7 @@ impl Copy<'_> {
         }
         pages
             .end_of_stream(last_id.text(), groups::counters(&info))
-            .map_or(Ok(()), |entry| self.loader.push(entry))?;
+            .map_or(Ok(()), |entry| self.push_part(last, entry))?;
         Ok(has_released.map(drop))
     }
 }

@@ -21,7 +21,9 @@ const LIST_COUNT_FIRST: usize = 250_000;
 pub struct Pages {
     pub key: Bytes,
     pub kind: Kind,
-    pub expires_at_ms: u64,
+    expires_at_ms: u64,
+    /// Pages so far.
+    pub page_count: u64,
     /// That of a scan, or the next id of a stream. `None` after the last page.
     cursor: Option<String>,
     /// Elements so far.
@@ -35,7 +37,7 @@ impl Pages {
     pub fn new(key: Bytes, kind: Kind, expires_at_ms: u64, is_small: bool) -> Pages {
         let cursor = Some(if kind == Kind::Stream { "-" } else { "0" }.into());
         let count = if is_small { PAGE_COUNT_MAX } else { PAGE_COUNT_FIRST };
-        Pages { key, kind, expires_at_ms, cursor, offset: 0, count }
+        Pages { key, kind, expires_at_ms, page_count: 0, cursor, offset: 0, count }
     }
     /// For a list that probably fits into one reply.
     pub fn of_whole_list(key: Bytes, expires_at_ms: u64) -> Pages {
@@ -101,7 +103,7 @@ impl Pages {
         let bytes: usize = elements.iter().map(|words| bytes_of(words)).sum();
         self.count =
             (PAGE_BYTES * elements.len().max(1) / bytes.max(1)).clamp(1, PAGE_COUNT_MAX.min(4 * self.count));
-        self.cursor = cursor;
+        (self.cursor, self.page_count) = (cursor, self.page_count + 1);
         Ok(elements)
     }
     /// The entries that write them.
