@@ -23,7 +23,7 @@ pub struct Page {
     /// The last id that a stream has given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_id: Option<String>,
-    /// Of a list, at `/elements`: a text that changes whenever the list does.
+    /// Of a list or a string, at `/elements`: a text that changes whenever the value does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// Where the next page begins; `None` after the last one.

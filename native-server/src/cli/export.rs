@@ -250,6 +250,10 @@ fn write_collection(
     match ending {
         Ending::Whole => {}
         Ending::Cut => lacking.note(&entry.key, "it was deleted or replaced while it was read, and is cut short"),
+        Ending::Changed if entry.kind == Kind::Chunked => lacking.note(
+            &entry.key,
+            "the string is too large to be read at once, and has changed meanwhile, so it is a mix of several versions",
+        ),
         Ending::Changed => lacking.note(
             &entry.key,
             "the list is too large to be read at once, and has changed meanwhile, so elements may be missing or come twice",

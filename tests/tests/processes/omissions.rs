@@ -223,3 +223,29 @@ fn the_last_line_of_an_exported_collection_has_its_expiry_time() {
         play(own, "DEL k");
     }
 }
+
+#[test]
+fn a_string_that_is_too_large_for_one_reply_is_copied_only_as_of_one_moment() {
+    let (redis, cluster) = (Redis::start(&[]), Cluster::start(1, &REDIS_MODE));
+    let node = &cluster[0];
+    script(&mut redis.client(), "redis.call('SET', 'k', string.rep('x', 2000000))");
+    play(&mut redis.client(), "SETRANGE k 20000000 x");
+    let rewriting = |word, behind, changed, last| {
+        changing(behind, word, changed, move |count| match count <= last {
+            true => format!("MULTI\nSETRANGE k 0 {count}\nSETRANGE k 19000000 {count}\nEXEC"),
+            false => "PING".into(),
+        })
+    };
+    let through = |last| format!("redis://{}", rewriting("GETRANGE", redis.address, redis.address, last));
+    import(&through(usize::MAX), node, &[], 3, &["the string keeps changing", "\"k\""]);
+    converse(&mut node.client(), "EXISTS k => 0");
+    // It rests during the second try.
+    import(&through(5), node, &[], 0, &["1 key copied"]);
+    import(&redis.url(), node, &["--verify"], 0, &[]);
+
+    for extension in ["jsonl", "resp"] {
+        let relay = rewriting("POST /elements", node.admin, node.listen, 2);
+        export(node, relay, &[extension], 3, &["a mix of several versions", "\"k\""]);
+        export(node, node.admin, &[extension], 0, &[]);
+    }
+}

@@ -148,8 +148,10 @@ async fn answer(
     let second = if let Reply::Ran(responses) = &mut reply { responses.pop() } else { None };
     let body = match found_in(reply) {
         Ok(Found::Collection(mut page)) => {
-            if let Some(second) = second.filter(|_| page.kind == Kind::List.name()) {
-                add_to_list(&mut page, &second);
+            if let Some(second) =
+                second.filter(|_| [Kind::List, Kind::Chunked].map(Kind::name).contains(&&*page.kind))
+            {
+                add_second(&mut page, &second);
             }
             match permit_elements(login, Kind::named(page.kind.as_bytes()).unwrap_or_default(), KeyUse::READ)
             {
@@ -167,8 +169,8 @@ async fn answer(
     room.send_json(body).await
 }
 
-/// Adds what was read in the same step as the page: the version of the list, or all its elements.
-fn add_to_list(page: &mut Page, response: &value::Response) {
+/// Adds what was read in the same step as the page: the version of a list or a string, or all elements of a list.
+fn add_second(page: &mut Page, response: &value::Response) {
     let mut items = response.items();
     match items.next() {
         Some(Item::Bulk(version)) => page.version = Some(to_hex(version)),

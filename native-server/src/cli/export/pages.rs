@@ -2,7 +2,7 @@
 //!
 //! A cursor finds such an element if it keeps its place. In a set or a hash the place follows from the name, and in a stream from the
 //! id. A sorted set is therefore read by its names too, and not by its scores. An element of a list can move. So a list is read
-//! at one moment, and one that is too large for that must keep its version.
+//! at one moment, and one that is too large for that must keep its version. So must a long string.
 
 use crate::api::collection::Page;
 use crate::api::entry::Entry;
@@ -20,7 +20,7 @@ pub enum Ending {
     Whole,
     /// The key has gone, or got another type, before the last page.
     Cut,
-    /// It is a list that has changed between two pages.
+    /// It is a list or a string that has changed between two pages.
     Changed,
 }
 
@@ -45,10 +45,13 @@ pub fn for_each_page(
             Some(whole) if whole.status == 200 => read(whole)?,
             _ => page_at("")?,
         },
+        Kind::Chunked => page_at("")?,
         _ => Some(first),
     };
     // A node of the last release tells no version.
-    let state_of = |page: &Page| (entry.kind == Kind::List).then(|| (page.version.clone(), page.length));
+    let state_of = |page: &Page| {
+        matches!(entry.kind, Kind::List | Kind::Chunked).then(|| (page.version.clone(), page.length))
+    };
     let (state, mut ending) = (next.as_ref().and_then(state_of), Ending::Whole);
     while let Some(page) = next {
         visit(&page).map_err(|error| error.to_string())?;

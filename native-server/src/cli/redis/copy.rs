@@ -1,7 +1,7 @@
 //! Copies the keys of one server. It asks for sizes before values, so that neither the source nor this command holds more than a few
 //! megabytes of replies.
 
-use super::connection::Reply;
+use super::connection::{Connection, Reply};
 use super::elements::{PAGE_BYTES, Pages};
 use super::error_reply::Cause;
 use super::groups;
@@ -65,6 +65,44 @@ fn groups_of<T>(items: Vec<(T, usize)>) -> Vec<Vec<T>> {
     groups
 }
 
+/// Reads a string in ranges. The inner error says why it cannot be.
+fn read_string(
+    connection: &mut Connection,
+    Found { key, expires_at_ms }: &Found,
+    spool: &mut Spool,
+    progress: &mut Progress,
+) -> Result<Result<(), String>, String> {
+    let length = match connection.ask([b"STRLEN", &key[..]])? {
+        Reply::Integer(length) if is_oversized(length as u64) => length as u64,
+        // It has been replaced or deleted since it was found.
+        _ => {
+            return match connection.ask([b"GET", &key[..]])? {
+                Reply::Text(value) => {
+                    spool.push(0, &Entry::new(key.clone(), Kind::String, value, *expires_at_ms)).map(Ok)
+                }
+                Reply::Nil => Ok(Ok(())),
+                other => Ok(Err(other.refusal())),
+            };
+        }
+    };
+    let (mut pages, end) =
+        (Pages::new(key.clone(), Kind::Chunked, *expires_at_ms, false), length.to_string());
+    let mut entries = pages.entries_of(&[vec![end.as_bytes(), b""]])?;
+    for start in (0..length).step_by(GROUP_BYTES) {
+        let [from, to] = [start, start + GROUP_BYTES as u64 - 1].map(|at| at.to_string().into_bytes());
+        let bytes = match connection.ask([b"GETRANGE", &key[..], &from, &to])? {
+            Reply::Text(bytes) => bytes,
+            other => return Ok(Err(other.refusal())),
+        };
+        let runs: Vec<_> = runs_of(start, &bytes).collect();
+        let elements: Vec<_> = runs.iter().map(|(offset, run)| vec![offset.as_bytes(), run]).collect();
+        entries.extend(pages.entries_of(&elements)?);
+        entries.drain(..).try_for_each(|entry| spool.push(0, &entry))?;
+        progress.add(0);
+    }
+    Ok(Ok(()))
+}
+
 impl Copy<'_> {
     fn leave_out(&mut self, key: &[u8], reason: &str) {
         self.loader.findings.note(key, reason);
@@ -89,11 +127,7 @@ impl Copy<'_> {
                     self.leave_out(&key, &format!("the key is longer than {} KiB", KEY_BYTES_MAX >> 10));
                 }
                 (Reply::Integer(length), Ok(Some(expires_at_ms))) if is_oversized(*length as u64) => {
-                    match self.oversized_string(
-                        server,
-                        &Found { key: key.clone(), expires_at_ms },
-                        *length as u64,
-                    )? {
+                    match self.oversized_string(server, &Found { key: key.clone(), expires_at_ms })? {
                         Ok(()) => self.progress.add(1),
                         Err(why) => self.leave_out(&key, &why),
                     }
@@ -149,8 +183,7 @@ impl Copy<'_> {
     fn oversized_string(
         &mut self,
         server: &mut Server,
-        Found { key, expires_at_ms }: &Found,
-        length: u64,
+        found @ Found { key, .. }: &Found,
     ) -> Result<Result<(), String>, String> {
         let size = VALUE_BYTES_MAX >> 20;
         if self.target.no_collections.is_some() {
@@ -162,22 +195,16 @@ impl Copy<'_> {
                 quoted(key)
             ));
         }
-        let (mut pages, end) =
-            (Pages::new(key.clone(), Kind::Chunked, *expires_at_ms, false), length.to_string());
-        let mut entries = pages.entries_of(&[vec![end.as_bytes(), b""]])?;
-        for start in (0..length).step_by(GROUP_BYTES) {
-            let [from, to] = [start, start + GROUP_BYTES as u64 - 1].map(|at| at.to_string().into_bytes());
-            let bytes = match server.connection.ask([b"GETRANGE", &key[..], &from, &to])? {
-                Reply::Text(bytes) => bytes,
-                other => return Ok(Err(other.refusal())),
-            };
-            let runs: Vec<_> = runs_of(start, &bytes).collect();
-            let elements: Vec<_> = runs.iter().map(|(offset, run)| vec![offset.as_bytes(), run]).collect();
-            entries.extend(pages.entries_of(&elements)?);
-            entries.drain(..).try_for_each(|entry| self.loader.push(entry))?;
-            self.progress.add(0);
-        }
-        Ok(Ok(()))
+        let mut fill = |connection: &mut Connection, spool: &mut Spool| {
+            read_string(connection, found, spool, self.progress)
+        };
+        let spool = if self.is_tracked {
+            let mut spool = Spool::new();
+            fill(&mut server.connection, &mut spool)?.map(|()| spool)
+        } else {
+            unchanged::read(&mut server.connection, key, "string", fill)?
+        };
+        self.push_spool(server, spool)
     }
 
     /// Finds out the types of keys that are no strings, and about how large their first pages are.
@@ -255,11 +282,19 @@ impl Copy<'_> {
         }
         self.loader.push(entry).map(|()| exists)
     }
-    /// Writes a value that was read whole.
-    fn push_spool(&mut self, server: &mut Server, spool: Spool) -> Result<(), String> {
+    /// Writes a value that was read whole, or passes on why it was not.
+    fn push_spool(
+        &mut self,
+        server: &mut Server,
+        spool: Result<Spool, String>,
+    ) -> Result<Result<(), String>, String> {
+        let spool = match spool {
+            Ok(spool) => spool,
+            Err(why) => return Ok(Err(why)),
+        };
         let mut last = LastPart::default();
         spool.drain(|_, entry| self.push_part(&mut last, entry))?;
-        self.push_last(server, last, true).map(drop)
+        self.push_last(server, last, true).map(|_| Ok(()))
     }
     /// Copies a list that takes several pages, as of one moment.
     fn long_list(&mut self, server: &mut Server, pages: &Pages) -> Result<Result<(), String>, String> {
@@ -274,10 +309,7 @@ impl Copy<'_> {
             }
             Ok(Ok(()))
         })?;
-        match spool {
-            Ok(spool) => self.push_spool(server, spool).map(Ok),
-            Err(why) => Ok(Err(why)),
-        }
+        self.push_spool(server, spool)
     }
     /// Copies a collection whose first page has come. The inner error says what of it was not copied.
     fn collection(

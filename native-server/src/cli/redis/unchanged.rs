@@ -1,5 +1,6 @@
-//! Reads one version of a value whose pages fit together only while it does not change, such as a list: each push or pop at the
-//! left shifts its indexes. It is read under a `WATCH` into a temporary file, and is written only if it has not changed.
+//! Reads one version of a value whose pages fit together only while it does not change: a long string, or a list, whose
+//! indexes each push or pop at the left shifts. It is read under a `WATCH` into a temporary file, and is written
+//! only if it has not changed.
 
 use super::connection::{Connection, Reply};
 use crate::cli::parts::Spool;
