@@ -10,6 +10,8 @@ pub const NO_SUCH_KEY: &str = "no such key\n";
 pub const EXISTS: &str = "EXISTS";
 /// In an answer of `/scan`: the indexes of the entries whose keys have further values, with commas between them.
 pub const SIBLINGS_HEADER: &str = "x-kvorum-siblings";
+/// In an answer of `/scan`: the page is of a single keyspace. If a later page lacks it, the keyspace has been sharded, and keys come again.
+pub const SINGLE_HEADER: &str = "x-kvorum-single";
 /// Longest body of a batch.
 pub const BULK_BYTES_MAX: usize = 64 << 20;
 

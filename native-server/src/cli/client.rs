@@ -1,7 +1,7 @@
 //! Requests to a node's admin port. One whose route or parameter the node lacks is refused here, with one message for all commands.
 
 use super::options::{AdminOptions, Authority, KeysOptions};
-use crate::api::entry::{NO_SUCH_KEY, SIBLINGS_HEADER};
+use crate::api::entry::{NO_SUCH_KEY, SIBLINGS_HEADER, SINGLE_HEADER};
 use crate::api::parameters::{STRICT_PATH, unreleased};
 use crate::api::percent::percent_encode;
 use crate::host::certificates::provider;
@@ -45,6 +45,8 @@ pub struct Answer {
     pub cursor: Option<u64>,
     /// The indexes of the entries of a scan whose keys have further values.
     pub with_siblings: Vec<usize>,
+    /// The page of a scan is of a single keyspace.
+    pub is_single: bool,
     /// The body.
     pub body: Vec<u8>,
 }
@@ -76,7 +78,13 @@ impl Answer {
     fn lacking(what: &str) -> Answer {
         let message = format!("the node does not know {what}: {UPGRADE_IT}");
         let body = serde_json::json!({ "code": "ERR", "message": message });
-        Answer { status: 400, cursor: None, with_siblings: Vec::new(), body: body.to_string().into_bytes() }
+        Answer {
+            status: 400,
+            cursor: None,
+            with_siblings: Vec::new(),
+            is_single: false,
+            body: body.to_string().into_bytes(),
+        }
     }
     /// What the node said was wrong.
     pub fn problem(&self) -> String {
@@ -164,9 +172,16 @@ impl Client {
             response.headers().get("x-kvorum-cursor").and_then(|value| value.to_str().ok()?.parse().ok());
         let places = response.headers().get(SIBLINGS_HEADER).and_then(|value| value.to_str().ok());
         let with_siblings = places.unwrap_or_default().split(',').flat_map(str::parse).collect();
-        let status = response.status().as_u16();
+        let (status, is_single) =
+            (response.status().as_u16(), response.headers().contains_key(SINGLE_HEADER));
         let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec();
-        Ok(Answer { status, cursor, with_siblings, body: body.map_err(|error| self.explain(&error))? })
+        Ok(Answer {
+            status,
+            cursor,
+            with_siblings,
+            is_single,
+            body: body.map_err(|error| self.explain(&error))?,
+        })
     }
     fn url(&self, path: &str) -> Result<String, &'static str> {
         Some(format!("{}{}{path}", self.base, self.keyspace)).filter(|url| url.len() <= URL_BYTES_MAX).ok_or(

@@ -22,7 +22,7 @@ use commands::{Collection, PENDING_COUNT_MAX, PendingIds};
 use csv::QuoteStyle;
 use indicatif::{ProgressBar, ProgressStyle};
 use kvorum_core::node::Code;
-use kvorum_core::value::Kind;
+use kvorum_core::value::{Kind, hash_of};
 use pages::Ending;
 use part_file::PartFile;
 use serde::Serialize;
@@ -436,12 +436,20 @@ fn check_no_others(admin: &AdminOptions, status: Option<&Status>) -> Result<(), 
 /// Returns the keys of which the file lacks a part.
 fn write_keys(client: &Client, target: &mut Target, bar: &ProgressBar) -> Result<Findings, Halt> {
     let (mut cursor, mut lacking) = (0, Findings::default());
+    // A single keyspace comes in the order of the hashes. When it is sharded, the keys up to the last of those come again.
+    let mut passed_hash = None;
     loop {
-        let mut answer = patiently(|| client.get(&format!("/scan?cursor={cursor}&count=1024&types=true")))?;
-        let (next, with_siblings) = (answer.cursor, std::mem::take(&mut answer.with_siblings));
-        let entries = entries_in(answer.done()?)?;
+        let answer = patiently(|| client.get(&format!("/scan?cursor={cursor}&count=1024&types=true")))?;
+        let (next, is_single, with_siblings) =
+            (answer.cursor, answer.is_single, answer.with_siblings.clone());
+        let mut entries = entries_in(answer.done()?)?;
         for entry in with_siblings.into_iter().filter_map(|place| entries.get(place)) {
             lacking.note(&entry.key, "it has concurrent values, of which only the newest is written");
+        }
+        if is_single {
+            passed_hash = passed_hash.max(entries.last().map(|entry| hash_of(&entry.key)));
+        } else {
+            entries.retain(|entry| passed_hash.is_none_or(|passed| hash_of(&entry.key) > passed));
         }
         for entry in &entries {
             match entry.kind {

@@ -1,6 +1,7 @@
 //! An export or an import has all that was there all the time, or it says what it lacks and does not exit with 0.
 
 use kvorum_tests::cluster::{Cluster, REDIS_MODE};
+use kvorum_tests::command_line::done;
 use kvorum_tests::conversation::{ask, client, converse, play, send_all};
 use kvorum_tests::import::{FLAGS, import, tap};
 use kvorum_tests::node::{Node, PATIENCE, complaint, kvorum};
@@ -248,4 +249,18 @@ fn a_string_that_is_too_large_for_one_reply_is_copied_only_as_of_one_moment() {
         export(node, relay, &[extension], 3, &["a mix of several versions", "\"k\""]);
         export(node, node.admin, &[extension], 0, &[]);
     }
+}
+
+#[test]
+fn an_export_has_each_key_once_although_its_database_is_sharded_meanwhile() {
+    let cluster = Cluster::start(1, &REDIS_MODE);
+    let (node, url) = (&cluster[0], cluster[0].url());
+    node.client().set_keys(5_000, "v").unwrap();
+    let relay = tap(node.admin, "GET /scan", move |count| {
+        if count == 3 {
+            done(&["keyspace", "shard", "0", "--yes", "--accept-changes", "--admin", &url]);
+        }
+    });
+    let text = export(node, relay, &["jsonl", "--keyspace", "0"], 0, &["5000 keys written"]).unwrap();
+    assert_eq!((text.lines().count(), text.lines().collect::<BTreeSet<_>>().len()), (5_000, 5_000));
 }

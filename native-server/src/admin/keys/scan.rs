@@ -8,7 +8,7 @@ use crate::admin::http::query::Within;
 use crate::admin::http::response::{bad, problem};
 use crate::admin::state::Admin;
 use crate::api::collection::{Found, described, found_in, page_op};
-use crate::api::entry::{Entry, SIBLINGS_HEADER, read_entries, write_entry};
+use crate::api::entry::{Entry, SIBLINGS_HEADER, SINGLE_HEADER, read_entries, write_entry};
 use crate::command::{ScanWalk, reply_bytes};
 use crate::shared::access::{KeyUse, Login};
 use axum::body::Bytes as Body;
@@ -123,7 +123,7 @@ pub async fn scan(
     let mut walk = ScanWalk::new(Some(at), partition_count, limit).within(&view, keyspace).through_all();
     let (mut body, mut room, mut read_count, mut cut) =
         (Vec::new(), Room::new(&admin), SCAN_READS_START, None);
-    let mut with_siblings = HashSet::new();
+    let (mut with_siblings, mut is_single) = (HashSet::new(), view.topology.is_single(keyspace));
     while let Some(op) = walk.pull().filter(|_| body.len() < SCAN_BYTES_MAX) {
         let Op::Scan { partition, .. } = op else { break };
         let entries = match admin.ask_one(keyspace, op).await {
@@ -133,6 +133,7 @@ pub async fn scan(
                     return refused(&admin, &Refusal::Sharded(count));
                 }
                 body.clear();
+                is_single = false;
                 continue;
             }
             Reply::Refused(refusal) => return refused(&admin, &refusal),
@@ -174,7 +175,11 @@ pub async fn scan(
             }
         }
     }
-    send_page(room, body, cut.unwrap_or(walk.cursor()), &with_siblings).await
+    let mut response = send_page(room, body, cut.unwrap_or(walk.cursor()), &with_siblings).await;
+    if is_single {
+        response.headers_mut().insert(SINGLE_HEADER, HeaderValue::from_static("true"));
+    }
+    response
 }
 
 /// Whether a key has a value that differs from the one which a scan returns.
