@@ -36,6 +36,9 @@ pub(super) const EXPIRES_COLUMN: &str = "expires_at_ms";
 pub(super) const TEXT_SUFFIX: &str = "_text";
 /// A spreadsheet takes what begins with it for text, and not for a formula, a number or a date.
 pub(super) const TEXT_MARK: char = '\'';
+/// A spreadsheet may begin a cell behind each of these. Quotes do not prevent that if it does not split at commas, for it then finds
+/// them in the middle of a cell.
+pub(super) const CELL_BREAKS: [char; 4] = [';', '\t', '\r', '\n'];
 /// A spreadsheet may run a cell that begins with one of these. Some skip blanks first, and some read the wide forms too.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
@@ -112,6 +115,24 @@ fn is_formula(cell: &str) -> bool {
     cell.starts_with(FORMULA_STARTS) && !is_negative_number
 }
 
+/// Whether a spreadsheet may find a formula behind one of the [`CELL_BREAKS`].
+fn hides_formula(cell: &str) -> bool {
+    cell.split(CELL_BREAKS).skip(1).any(|piece| is_formula(piece.trim_start_matches([' ', '"'])))
+}
+
+/// The cells of a row for a spreadsheet. If one hides a formula, each break gets a mark too, and a second mark before the expiry
+/// time tells the import so.
+fn marked([key, value, expires]: [&str; 3]) -> [String; 3] {
+    let cells = if hides_formula(key) || hides_formula(value) {
+        let mark = |cell: String, at: char| cell.replace(at, &format!("{at}{TEXT_MARK}"));
+        let [key, value] = [key, value].map(|cell| CELL_BREAKS.into_iter().fold(cell.into(), mark));
+        [key, value, format!("{TEXT_MARK}{expires}")]
+    } else {
+        [key, value, expires].map(String::from)
+    };
+    cells.map(|cell| format!("{TEXT_MARK}{cell}"))
+}
+
 enum Target {
     Lines(BufWriter<PacedFile>),
     Csv(Box<Table>),
@@ -146,8 +167,10 @@ impl Table {
         let expires = if *expires_at_ms == 0 { String::new() } else { expires_at_ms.to_string() };
         let cells = [key, value, &expires];
         let written = if self.is_for_spreadsheet {
-            self.out.write_record(cells.map(|cell| format!("{TEXT_MARK}{cell}")))
-        } else if self.takes_formulas || !cells.into_iter().any(is_formula) {
+            self.out.write_record(marked(cells))
+        } else if self.takes_formulas
+            || !cells.into_iter().any(|cell| is_formula(cell) || hides_formula(cell))
+        {
             self.out.write_record(cells)
         } else {
             return refused(

@@ -264,3 +264,21 @@ fn an_export_has_each_key_once_although_its_database_is_sharded_meanwhile() {
     let text = export(node, relay, &["jsonl", "--keyspace", "0"], 0, &["5000 keys written"]).unwrap();
     assert_eq!((text.lines().count(), text.lines().collect::<BTreeSet<_>>().len()), (5_000, 5_000));
 }
+
+#[test]
+fn a_table_has_no_formula_for_a_spreadsheet_that_splits_at_semicolons_or_tabs() {
+    let cluster = Cluster::start(1, &REDIS_MODE);
+    let (node, own) = (&cluster[0], &mut cluster[0].client());
+    play(own, "SET harmless a;'=b;-5");
+    export(node, node.admin, &["csv"], 0, &[]).unwrap();
+    for value in ["x;=1+1;", "x\t=1+1\t", "x;'a\r\n=1+1;", "x; \"=1+1\""] {
+        assert_eq!(own.ask(&["SET", "k", value]).unwrap(), Reply::ok());
+        assert_eq!(export(node, node.admin, &["csv"], 1, &["\"k\"", "--for-spreadsheet"]), None);
+        let text = export(node, node.admin, &["csv", "--for-spreadsheet"], 0, &[]).unwrap();
+        let mut cells = text.split([',', ';', '\t', '\r', '\n']);
+        assert!(!cells.any(|cell| cell.trim_start_matches([' ', '"']).starts_with('=')), "{text}");
+        play(own, "FLUSHDB");
+        import(node.data.with_extension("csv").to_str().unwrap(), node, &["--exported"], 0, &[]);
+        assert_eq!([ask(own, "GET k"), ask(own, "GET harmless")], [value, "a;'=b;-5"].map(Reply::bulk));
+    }
+}

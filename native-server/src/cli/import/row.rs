@@ -1,7 +1,7 @@
 //! One row of a file, with its columns and its text as a JSON object.
 
 use crate::api::entry::Entry;
-use crate::cli::export::{EXPIRES_COLUMN, TEXT_MARK, TEXT_SUFFIX};
+use crate::cli::export::{CELL_BREAKS, EXPIRES_COLUMN, TEXT_MARK, TEXT_SUFFIX};
 use bytes::Bytes;
 use kvorum_core::base::from_hex;
 use kvorum_core::value::Kind;
@@ -126,7 +126,13 @@ impl Row {
                 format!("its column '{name}' lacks the leading apostrophe that the export wrote")
             })
         };
-        let fields = names.iter().map(unmarked).collect::<Result<_, _>>()?;
+        let mut fields: Vec<String> = names.iter().map(unmarked).collect::<Result<_, _>>()?;
+        // A second mark before the expiry time says that each break has one too.
+        if fields[2].starts_with(TEXT_MARK) {
+            fields[2].remove(0);
+            let unmark = |cell: String, at: char| cell.replace(&format!("{at}{TEXT_MARK}"), &at.to_string());
+            fields = fields.into_iter().map(|cell| CELL_BREAKS.into_iter().fold(cell, unmark)).collect();
+        }
         Ok(Row::from_fields(&names, fields, String::new()))
     }
 }
