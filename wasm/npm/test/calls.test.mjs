@@ -111,12 +111,24 @@ test("no command runs outside the transaction that a crash has taken", () =>
   }));
 
 test("a command that has changed some of its keys is not called not done", () =>
-  running({ nodes: 5 }, async (cluster, a) => {
+  running({ nodes: 5, allowSplit: [0] }, async (cluster, a) => {
     await a.call("PING");
     cluster.fault.cut([0, 1, 3], [2, 4]);
     pass(cluster, 5 * second);
     await assert.rejects(a.call("MSET", ...Array.from({ length: 40 }, (_, at) => `k${at}`)), { code: "IN_DOUBT" });
   }));
+
+test("a command over several slots is refused, unless `allowSplit` names its database", async () => {
+  for (const [allowSplit, wanted] of [[undefined, ["CROSSSLOT", "CROSSSLOT"]], [[1], ["CROSSSLOT", "OK"]], ["all", ["OK", "OK"]]]) {
+    await running({ allowSplit }, async (cluster, a) => {
+      const [first, , second] = await outcomes(pipeline(a, "MSET a 1 b 2", "SELECT 1", "MSET a 1 b 2"));
+      assert.deepEqual([first, second, cluster.options().allowSplit], [...wanted, allowSplit]);
+    });
+  }
+  for (const allowSplit of [true, "1", [16], [0.5]]) {
+    await assert.rejects(Cluster.create({ seed: 1, allowSplit }), /allowSplit/);
+  }
+});
 
 test("a node that stands still does not hold a call for ever", () =>
   running({ script: "at 0s start n0\nat 0.1s start n1\nat 0.2s start n2\nat 5s pause n0" }, async (cluster, a) => {

@@ -23,7 +23,7 @@ const NESTINGS = [
 const REFUSED = [
   ...OPAQUE.flatMap((part) => NESTINGS.map((nest) => [nest(part), /is of type [\w ]+, whose content JSON cannot hold: store/])),
   [{ user: Promise.resolve(1) }, /^`user` in .* is of type Promise/],
-  ...[NaN, { total: Infinity }, [new Float64Array([NaN])], { at: new Date("never") }].map((value) => [value, /which JSON turns into null/]),
+  ...[NaN, [Object(NaN)], { total: Infinity }, [new Float64Array([NaN])], { at: new Date("never") }].map((value) => [value, /which JSON turns into null/]),
   [{ state: Symbol("paid") }, /is a symbol/],
 ];
 const KEPT = [
