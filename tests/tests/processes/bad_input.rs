@@ -106,7 +106,7 @@ fn commands_that_cannot_be_are_refused_in_the_words_of_redis() {
 
 #[test]
 fn a_key_that_is_too_long_keeps_the_other_keys_of_its_command_unchanged() {
-    let (cluster, long) = (Cluster::start(1, &[]), "k".repeat(65_537));
+    let (cluster, long) = (Cluster::start(1, &["--allow-split", "all"]), "k".repeat(65_537));
     for database in ["0", "1"] {
         let mut client = client(&cluster[0], database);
         converse(&mut client, "MSET a old b old => OK");

@@ -60,7 +60,7 @@ fn fill(client: &mut Client, command: &str, key: &str, count: usize, bytes: usiz
 
 #[test]
 fn commands_on_keys_know_the_types() {
-    let cluster = Cluster::start(4, &[]);
+    let cluster = Cluster::start(4, &["--allow-split", "1"]);
     let (mut one, mut other) = (client(&cluster[3], "1"), client(&cluster[0], "1"));
     fill(&mut one, "ZADD", "large", 1_000, 0);
     converse(

@@ -49,8 +49,9 @@ fn a_refused_transaction_does_nothing() {
     assert_eq!(replies[3], Reply::bulk("3"));
     assert_eq!(replies[5..], [Reply::Simple("RESET".into()), Reply::bulk("3")]);
 
-    let replies = ask_all(&mut client, &["MULTI", "SET stock 2", "GET stock", "EXEC"]);
-    assert_eq!(replies[3].items(), [Reply::ok(), Reply::bulk("2")]);
+    let replies = ask_all(&mut client, &["MULTI", "SET stock 2", "PERSIST stock", "EXEC", "GET stock"]);
+    assert_eq!(replies[3].items(), [Reply::ok(), Reply::Integer(0)]);
+    assert_eq!(replies[4], Reply::bulk("2"));
 }
 
 #[test]
@@ -63,7 +64,7 @@ fn hits_and_misses_count_the_keys_of_steps_once() {
         ("MGET {t}a {t}b {t}c", ["1", "2"]),
         ("MGET {t}a other", ["1", "1"]),
         ("MULTI;GET {t}a;SET {t}d 1;GET {t}b;MGET {t}d {t}a;EXEC", ["3", "1"]),
-        ("MULTI;MGET {t}a {t}b;GET other;EXEC", ["1", "2"]),
+        ("CONFIG SET allow-split 1;MULTI;MGET {t}a {t}b;GET other;EXEC", ["1", "2"]),
     ] {
         client.ask_inline("CONFIG RESETSTAT");
         commands.split(';').for_each(|command| drop(client.ask_inline(command)));
@@ -173,7 +174,7 @@ fn command_says_where_keys_are_and_what_is_refused() {
 
 #[test]
 fn options_are_taken_or_refused_as_in_redis() {
-    let cluster = Cluster::start(1, &[]);
+    let cluster = Cluster::start(1, &["--mode", "redis"]);
     let mut client = cluster[0].client();
     let syntax = Reply::Error("ERR syntax error".into());
     for (line, reply) in [

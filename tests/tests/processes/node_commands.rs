@@ -23,10 +23,13 @@ fn a_transaction_takes_harmless_commands() {
     assert_eq!(exec(client, &format!("EVAL {INCREMENT} 1 n;SELECT 3;INCR n")), "[1 OK 2]");
     assert_eq!(exec(client, "CONFIG GET databases;ACL WHOAMI;GET n"), "[[databases 16] default 2]");
     assert_eq!(exec(client, "CLIENT GETNAME;CLIENT SETNAME ann;CLIENT GETNAME"), "[nil OK ann]");
-    assert_eq!(exec(client, "SCRIPT LOAD return(;CLIENT SETINFO no such;INCR n"), "[-ERR -ERR 3]");
+    assert_eq!(
+        exec(client, "SCRIPT LOAD return(;CLIENT SETINFO no such;SETEX k 0 v;INCR n"),
+        "[-ERR -ERR -ERR 3]"
+    );
     let too_many = vec!["CLIENT ID"; 10_000].join(";");
     let refused = "SELECT 4,SELECT x,SELECT,CONFIG GET,CONFIG SET timeout 0,SCRIPT LOAD,SCRIPT FLUSH,SCRIPT,\
-                   CLIENT REPLY OFF,CLIENT FLY,ACL SETUSER bob,HELLO 3,EVALSHA 00 0,SETEX k 0 v";
+                   CLIENT REPLY OFF,CLIENT FLY,ACL SETUSER bob,HELLO 3,EVALSHA 00 0";
     for commands in refused.split(',').chain([&*too_many]) {
         assert_eq!(
             exec(client, &format!("CLIENT SETNAME bob;INCR n;{commands}")),

@@ -146,8 +146,7 @@ fn siblings_expiry_and_contexts_speak_resp() {
 
     assert_eq!(client.ask_inline("SET t v EX 100"), "+OK");
     assert_eq!(client.ask_inline("TTL t"), ":100");
-    assert_eq!(client.ask_inline("PEXPIRE t 50000 GT"), ":0");
-    assert_eq!(client.ask_inline("GETEX t PERSIST"), "v");
+    assert_eq!(client.ask_inline("PERSIST t"), ":1");
     assert_eq!(client.ask_inline("TTL t"), ":-1");
     assert_eq!(client.ask_inline("EXPIRE t -1"), ":1");
     assert_eq!(client.ask_inline("GET t"), "_");
@@ -197,6 +196,7 @@ fn conditions_of_expire_go_together_as_in_redis() {
     let cluster = Cluster::lone(&[]);
     let mut client = cluster[0].client();
     for (line, said) in [
+        ("SELECT 1", "+OK"),
         ("SET k v", "+OK"),
         ("EXPIRE k 100 XX LT", ":0"),
         ("EXPIRE k 100", ":1"),

@@ -197,7 +197,10 @@ fn a_rehearsal_refuses_on_each_node_until_it_is_cancelled() {
     shard(&cluster[0], "0 --cancel", 0);
     (0..2).for_each(|_| drop(shard(&cluster[0], "0 --rehearse", 0)));
     for client in &mut clients {
-        play(client, "SINTER a b -> CROSSSLOT\n SINTER {t}a {t}b\n MSET a 1 b 2");
+        play(
+            client,
+            "SINTER a b -> CROSSSLOT\n SINTER {t}a {t}b\n MSET a 1 b 2 -> CROSSSLOT\n SET a 1\n SET b 2",
+        );
     }
     play(&mut client(&cluster[1], "1"), "SINTER a b");
     let url = cluster[1].url();

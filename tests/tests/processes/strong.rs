@@ -309,7 +309,8 @@ fn a_transaction_depends_on_the_key_that_it_watches() {
     }
     assert_eq!(all(&["WATCH n", "MULTI", "PING", "EXEC"])[3].items(), [Reply::Simple("PONG".into())]);
 
-    // Several keys: each command by itself.
+    // Several keys with `--allow-split`: each command by itself.
+    all(&["CONFIG SET allow-split 1"]);
     let replies = all(&["MULTI", "MSET a 1 b 2", "INCR a", "MGET a b", "PING", "EXEC"]);
     let said = [
         Reply::ok(),
@@ -325,15 +326,10 @@ fn a_time_to_live_in_a_transaction_counts_from_exec() {
     const HOUR_MS: i64 = 3_600_000;
     let cluster = Cluster::start(1, &["--partitions", "64"]);
     let now_ms = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
-    let both = [
-        "SET k 0 PX 3600000",
-        "SETEX k 3600 0",
-        "PEXPIRE k 3600000",
-        "GETEX k EX 3600",
-        "KV.PUT k 0 TTL 3600000",
-    ];
-    let of_strong = ["SET k 0 XX PX 3600000", "EVAL return(redis.call('EXPIRE',KEYS[1],3600)) 1 k"];
-    for (database, commands) in [(0, both.to_vec()), (1, [&both[..4], &of_strong].concat())] {
+    let both = ["SET k 0 PX 3600000", "SETEX k 3600 0", "PEXPIRE k 3600000", "KV.PUT k 0 TTL 3600000"];
+    let of_strong =
+        ["GETEX k EX 3600", "SET k 0 XX PX 3600000", "EVAL return(redis.call('EXPIRE',KEYS[1],3600)) 1 k"];
+    for (database, commands) in [(0, both.to_vec()), (1, [&both[..3], &of_strong].concat())] {
         let mut client = cluster[0].client();
         ask(&mut client, &format!("SELECT {database}"));
         for command in commands {
