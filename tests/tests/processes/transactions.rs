@@ -86,7 +86,7 @@ fn a_transaction_with_a_script_depends_on_watch_and_on_versions() {
 #[test]
 fn commands_on_several_keys_keep_their_order_for_each_key_and_share_syncs() {
     const SYNCS: &str = "kvorum_wal_fsync_duration_seconds_count";
-    let cluster = Cluster::start(1, &["--allow-split", "1"]);
+    let cluster = Cluster::start(1, &["--allow-split", "all"]);
     let shares_syncs = |work: &mut dyn FnMut()| {
         let before = cluster[0].metric(SYNCS);
         work();
