@@ -68,7 +68,7 @@ fn a_fourth_node_takes_its_fair_share_under_load_and_nothing_is_lost() {
         outcome.assert_kept(node.listen);
         // Each node tells stock clients of all four.
         let (first, any) = slots(&mut node.client());
-        assert!(first.len() == 1 && any.len() == 4, "{first:?} {any:?}");
+        assert!(first.values().eq(&[16_384]) && any.values().eq(&[16_384; 4]), "{first:?} {any:?}");
     }
     outcome.assert_only_retryable();
 }

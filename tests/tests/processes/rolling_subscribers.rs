@@ -170,7 +170,8 @@ fn a_member_that_has_closed_its_connections_is_not_taken_for_silent() {
     cluster[0].signal(Signal::CONT);
     wait_down(&cluster[0], &cluster[2].name);
     // The count leaves the listener out while its node still seems to be down.
-    assert!(cluster[1].client().ask(&["PUBLISH", "news", "later"]).unwrap().integer().is_some());
+    let count = cluster[1].client().ask(&["PUBLISH", "news", "later"]).unwrap();
+    assert!(matches!(count.integer(), Some(0 | 1)), "{count:?}");
     assert_eq!(next(&mut listener), "[message news later]");
 }
 
