@@ -307,7 +307,7 @@ impl Run<'_> {
                 self.release();
             }
             match made {
-                // The keys of skipped rows count: the third of a name is #3 whoever wrote the first two.
+                // Skipped rows have gone through `maker` too, so a repeated key gets the same number as in the earlier run.
                 _ if line <= skipped => continue,
                 Ok(Some(entry)) if entry.kind != Kind::String => {
                     if let Err(why) = self.hold(line, &entry) {
@@ -353,7 +353,7 @@ impl Run<'_> {
         }
     }
     fn send(&mut self, line: u64, entry: Entry) {
-        // Written, it would take the place of what is there.
+        // An expired row is not written, because it would replace the key's present value.
         if (1..=self.now_ms).contains(&entry.expires_at_ms) {
             self.tally.ended += 1;
         } else {

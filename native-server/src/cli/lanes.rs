@@ -186,7 +186,7 @@ impl Batch {
 }
 
 /// Writes the keys that are missing. `unwritten` has the collections of the batch before whose parts were not written: a
-/// further part would add to a key that is somebody else's.
+/// further part would add to a key that this import has not created.
 fn send_new(
     client: &Client,
     mut items: Vec<Item>,

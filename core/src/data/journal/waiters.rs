@@ -211,7 +211,7 @@ impl Waiters {
         removed.iter().flat_map(|it| &it.topics).for_each(|topic| self.settle(cx, *topic));
     }
 
-    /// Answers the services of a key that are done, and drops its queue if nobody waits.
+    /// Answers each [`Message::Serve`] for this key whose woken clients have popped. Drops the key's queue if no client waits.
     fn settle(&mut self, cx: &mut Context, topic: Topic) {
         let Some(Queue { waiters, awake, services, .. }) = self.queues.get_mut(&topic) else { return };
         let (count, is_empty) = (services.len(), waiters.is_empty());

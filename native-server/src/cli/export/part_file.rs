@@ -17,7 +17,7 @@ pub struct PartFile {
 }
 
 impl PartFile {
-    /// Creates and locks an empty file. Only its owner can read it, whoever could read the one that it replaces.
+    /// Creates and locks an empty file. Only its owner can read it, even if it will replace a file that others can read.
     pub fn create(target: &Path) -> io::Result<(PartFile, File)> {
         if target.is_dir() {
             return Err(io::ErrorKind::IsADirectory.into());

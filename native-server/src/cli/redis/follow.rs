@@ -303,7 +303,7 @@ impl Session<'_> {
         self.lag.set_unscanned(Some(0));
         self.copy_and_flush(Vec::new())
     }
-    /// Deletes the keys of the cluster that the source lacks. Without `--overwrite` it only names those that may be somebody else's.
+    /// Deletes the keys of the cluster that the source lacks. Without `--overwrite` it keeps and names those that it has not created.
     fn settle_others(&mut self) -> Result<(), Interruption> {
         let (mut count, mut kept) = (0, Findings::default());
         for page in self.follower.cluster_keys() {

@@ -20,7 +20,7 @@ impl OwnKeys {
         self.all.contains(&checksum(key))
     }
 
-    /// Adds those of `keys` that the cluster lacks. Takes out and returns the ones that somebody else has written there.
+    /// Records the `keys` that the cluster lacks as this import's own. Removes from `keys` those that another client has written, and returns them.
     pub fn claim(&mut self, client: &Client, keys: &mut Vec<Bytes>) -> Result<Vec<Bytes>, String> {
         let is_other = |own: &OwnKeys, key: &Bytes| key.len() <= KEY_BYTES_MAX as usize && !own.contains(key);
         let new: Vec<Bytes> = keys.iter().filter(|key| is_other(self, key)).cloned().collect();
